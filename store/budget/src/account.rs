@@ -12,7 +12,7 @@ use bytes::Bytes;
 use futures_util::future::{Either, select};
 use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
 
-use crate::pool::{Charge, Exhausted, GUARANTEED_BYTES, Pool, Share};
+use crate::pool::{Charge, DRAINED_BYTES, Exhausted, Pool, Share};
 use crate::turns::{Party, Ticket, Turn};
 use crate::{Reason, Shared, WRITE_BYTES, lock};
 
@@ -178,9 +178,9 @@ impl Account {
         let Some(open) = &self.0 else { return Turn::default() };
         let _first = open.connection.streams.lock().await;
         loop {
-            open.room(Share::has_spare_room).await;
+            open.room(Share::has_room_for_stream).await;
             let turn = self.read_turn(bytes).await;
-            if open.connection.responses.has_spare_room() {
+            if open.connection.responses.has_room_for_stream() {
                 return turn;
             }
         }
@@ -232,10 +232,14 @@ impl Account {
 
     /// Resolves when the connection should be closed: memory is scarce, and its client has stopped receiving.
     pub async fn stalled(&self) {
-        let Some(Connection { budget, responses, sent_bytes, .. }) = self.connection() else {
+        let Some(Connection { budget, responses, results, sent_bytes, .. }) = self.connection()
+        else {
             return pending().await;
         };
-        let holds_too_much = || responses.used() > GUARANTEED_BYTES && !responses.has_spare_room();
+        let holds_too_much = || {
+            responses.used() > DRAINED_BYTES
+                && !(responses.has_spare_room() && results.has_spare_room())
+        };
         loop {
             budget.pressure.notified().await;
             if holds_too_much() {
@@ -257,6 +261,9 @@ impl Open {
     fn report(&self, reason: Reason) {
         let budget = &self.connection.budget;
         lock(&budget.slowed).note(&self.party().name, reason, (budget.now)());
+        if reason == Reason::Memory {
+            budget.report_pressure();
+        }
     }
 
     async fn wait(&self, ticket: Ticket<'_>, reason: Reason) -> Turn {
@@ -282,7 +289,6 @@ impl Open {
                 }
             }
             self.report(Reason::Memory);
-            budget.report_pressure();
         }
     }
 }

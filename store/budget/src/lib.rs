@@ -13,6 +13,7 @@
 //! Writes and steps of long reads also take a [`Turn`]. Turns are shared by user, or else by connection.
 
 mod account;
+mod own_task;
 mod pool;
 mod slowed;
 mod turns;
@@ -32,6 +33,7 @@ use self::slowed::SlowedClients;
 use self::turns::{Party, Turns};
 
 pub use self::account::Account;
+pub use self::own_task::in_own_task;
 pub use self::pool::{Charge, Exhausted};
 pub use self::slowed::{Reason, Slowed};
 pub use self::turns::Turn;
@@ -55,7 +57,7 @@ struct Shared {
     reads: Arc<Turns>,
     users: Mutex<BTreeMap<String, Arc<Party>>>,
     slowed: Mutex<SlowedClients>,
-    /// Notified about once a second while a producer waits for memory.
+    /// Notified about once a second while a client lacks memory.
     pressure: Notify,
     pressure_at: Mutex<Duration>,
     /// The runtime's clock. Hiding its type keeps the type parameter out of every guard.

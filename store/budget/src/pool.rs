@@ -10,7 +10,9 @@ use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use tokio::sync::Notify;
 
 /// A connection may hold this much even of a full pool, so that small requests always pass.
-pub(crate) const GUARANTEED_BYTES: usize = 128 << 10;
+const GUARANTEED_BYTES: usize = 128 << 10;
+/// A connection that holds no more than this has a client that keeps up.
+pub(crate) const DRAINED_BYTES: usize = 16 << 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the memory budget is exhausted")]
@@ -57,6 +59,11 @@ impl Share {
     /// Work that can be postponed leaves a quarter of the pool to other work, and has no guaranteed bytes.
     pub(crate) fn has_spare_room(&self) -> bool {
         self.used() + self.pool.used() <= self.pool.limit / 4 * 3
+    }
+
+    /// A connection whose client keeps up may also use the last quarter.
+    pub(crate) fn has_room_for_stream(&self) -> bool {
+        self.has_spare_room() || self.used() <= DRAINED_BYTES && self.pool.used() < self.pool.limit
     }
 
     /// Whether this connection alone holds more than the pool has.

@@ -46,10 +46,10 @@ type Place = (u64, u64);
 struct State {
     /// The total size of the running work. No work waits while this is below the capacity.
     running: usize,
-    /// The latest start among the work that has begun.
+    /// The virtual time. It also advances with the work of new parties, which would otherwise starve the others.
     now: u64,
     arrivals: u64,
-    waiting: BTreeMap<Place, (usize, oneshot::Sender<()>)>,
+    waiting: BTreeMap<Place, (usize, u64, oneshot::Sender<()>)>,
 }
 
 /// Lets waiting work run when it is dropped. The default belongs to no queue.
@@ -91,12 +91,12 @@ impl Turns {
         let start = clock.load(Relaxed).max(state.now.saturating_sub(HEAD_START));
         clock.store(start + cost, Relaxed);
         if state.running < self.capacity {
-            state.begin(start, size);
+            state.begin(start, size, cost);
             return Ok(self.turn(size));
         }
         state.arrivals += 1;
         let (place, (call, called)) = ((start, state.arrivals), oneshot::channel());
-        state.waiting.insert(place, (size, call));
+        state.waiting.insert(place, (size, cost, call));
         Err(Ticket { turns: self, clock, place: Some(place), size, cost, called })
     }
 
@@ -106,9 +106,9 @@ impl Turns {
 }
 
 impl State {
-    fn begin(&mut self, start: u64, size: usize) {
+    fn begin(&mut self, start: u64, size: usize, cost: u64) {
         self.running += size;
-        self.now = self.now.max(start);
+        self.now = start.max(self.now + cost.div_ceil(self.waiting.len() as u64 + 1));
     }
 }
 
@@ -139,9 +139,9 @@ impl Drop for Running {
         let (mut state, mut calls) = (lock(&self.turns.state), Vec::new());
         state.running -= self.size;
         while state.running < self.turns.capacity
-            && let Some(((start, _), (size, call))) = state.waiting.pop_first()
+            && let Some(((start, _), (size, cost, call))) = state.waiting.pop_first()
         {
-            state.begin(start, size);
+            state.begin(start, size, cost);
             calls.push(call);
         }
         drop(state);
@@ -187,6 +187,22 @@ mod tests {
         let [running, called, waiting] = [(); 3].map(|()| turns.enter(&clock, 1, 5));
         drop((waiting, running, called));
         assert_eq!((lock(&turns.state).running, clock.load(Relaxed)), (0, 5));
+    }
+
+    #[test]
+    fn a_series_of_new_parties_does_not_starve_a_busy_one() {
+        let (turns, busy, cost) = (Turns::new(1), AtomicU64::new(0), HEAD_START as usize);
+        let mut running = turns.enter(&busy, 1, cost).ok();
+        let waiting = turns.enter(&busy, 1, cost).unwrap_err();
+        let overtakes = |_: &usize| {
+            let clock = AtomicU64::new(0);
+            let ticket = turns.enter(&clock, 1, cost).unwrap_err();
+            drop(running.take());
+            running = ticket.turn().now_or_never();
+            running.is_some()
+        };
+        assert_eq!((0..100).take_while(overtakes).count(), 2);
+        assert!(waiting.turn().now_or_never().is_some());
     }
 
     #[test]

@@ -121,6 +121,13 @@ impl Txn {
         })
     }
 
+    /// The reads, puts and deletions of all branches.
+    pub fn operations(&self) -> Vec<&TxnOp> {
+        let all = self.success.iter().chain(&self.failure);
+        all.flat_map(|op| if let TxnOp::Txn(nested) = op { nested.operations() } else { vec![op] })
+            .collect()
+    }
+
     fn puts_empty_key(&self) -> bool {
         self.success.iter().chain(&self.failure).any(|op| match op {
             TxnOp::Put(put) => put.key.is_empty(),

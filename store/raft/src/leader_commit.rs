@@ -14,18 +14,20 @@ use super::{LogId, Raft, RaftVote, TypeConfig};
 
 type Request<R> = AppendEntriesRequest<TypeConfig<R>>;
 
-/// After one request has matched the log, the later requests of the stream are not compared. They continue that request,
-/// and must not wait for openraft's loop.
+/// A request that continues a matching request is not compared with the log, because it must not wait for openraft's
+/// loop.
 pub(super) fn limit<R: Runtime>(
     raft: Raft<R>,
     requests: Pin<Box<impl Stream<Item = Request<R>> + Send + 'static>>,
 ) -> impl Stream<Item = Request<R>> + Send + 'static {
-    unfold((raft, requests, false), |(raft, mut requests, has_matched)| async move {
+    unfold((raft, requests, None), |(raft, mut requests, matched)| async move {
         let mut request = requests.next().await?;
-        let has_matched = has_matched || matches(&raft, request.vote, request.prev_log_id).await;
-        let end = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
-        request.leader_commit = request.leader_commit.min(end).filter(|_| has_matched);
-        Some((request, (raft, requests, has_matched)))
+        let (vote, prev) = (request.vote, request.prev_log_id);
+        let is_matching = matched == Some((vote, prev))
+            || request.leader_commit.is_some() && matches(&raft, vote, prev).await;
+        let end = request.entries.last().map(|entry| entry.log_id).or(prev);
+        request.leader_commit = request.leader_commit.min(end).filter(|_| is_matching);
+        Some((request, (raft, requests, is_matching.then_some((vote, end)))))
     })
 }
 

@@ -4,9 +4,7 @@ use std::sync::Arc;
 
 use detcd_api::Error;
 use detcd_budget::{Account, Charge, Reason, Turn};
-use detcd_machine::{
-    Command, CompareTarget, DeleteRange, Range, Requester, SortTarget, Txn, TxnOp,
-};
+use detcd_machine::{Command, CompareTarget, Range, Requester, SortTarget, Txn, TxnOp};
 use detcd_replica::{RangeError, Replica, Unavailable};
 use detcd_runtime::Runtime;
 use tonic::metadata::MetadataMap;
@@ -89,7 +87,9 @@ impl<R: Runtime> Admission<R> {
         };
         let (growth, mut rows) = (self.check(caller, request).await?, Charge::default());
         if loads_many_rows(command) {
-            let charging = Box::pin(self.replica.state().charge_rows(command, &caller.account));
+            let request = Txn { success: vec![request()], ..Txn::default() };
+            Box::pin(identity::permit(&self.replica, &caller.by, &request)).await?;
+            let charging = Box::pin(self.replica.state().charge_rows(request, &caller.account));
             rows = charging.await.map_err(|error| caller.read_error(error.into()))?;
         }
         let patience = self.replica.config().request_timeout();
@@ -100,9 +100,6 @@ impl<R: Runtime> Admission<R> {
 
 /// Whether the number of rows that the command reads depends on the data.
 fn loads_many_rows(command: &Command) -> bool {
-    fn in_delete(delete: &DeleteRange) -> bool {
-        delete.prev_kv && !delete.range_end.is_empty()
-    }
     fn in_range(range: &Range) -> bool {
         let is_one = range.limit == 1 && range.sort_target != SortTarget::Value;
         !(range.range_end.is_empty() || range.count_only || is_one)
@@ -113,12 +110,13 @@ fn loads_many_rows(command: &Command) -> bool {
             || txn.success.iter().chain(&txn.failure).any(|op| match op {
                 TxnOp::Range(range) => in_range(range),
                 TxnOp::Put(_) => false,
-                TxnOp::DeleteRange(delete) => in_delete(delete),
+                // A limited range also loads as many rows as the transaction deletes.
+                TxnOp::DeleteRange(delete) => !delete.range_end.is_empty(),
                 TxnOp::Txn(nested) => in_txn(nested),
             })
     }
     match command {
-        Command::DeleteRange(delete) => in_delete(delete),
+        Command::DeleteRange(delete) => delete.prev_kv && !delete.range_end.is_empty(),
         Command::Txn(txn) => in_txn(txn),
         _ => false,
     }

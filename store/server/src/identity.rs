@@ -3,7 +3,7 @@
 use axum::http::HeaderMap;
 use detcd_api::Error;
 use detcd_auth::Credential;
-use detcd_machine::{Auth, Requester};
+use detcd_machine::{Auth, Requester, Txn};
 use detcd_replica::Replica;
 use detcd_runtime::Runtime;
 use tonic::metadata::MetadataMap;
@@ -16,6 +16,20 @@ pub(super) async fn requester<R: Runtime>(
     metadata: &MetadataMap,
 ) -> Result<Requester, Error> {
     replica.identify(&Credential::of(metadata)).await.map_err(|_| Error::InvalidAuthToken)
+}
+
+/// Checks the permission for a request before the member works on it. Refuses only on a current state.
+pub(super) async fn permit<R: Runtime>(
+    replica: &Replica<R>,
+    by: &Requester,
+    request: &Txn,
+) -> Result<(), Error> {
+    let check = || replica.state().with_machine(|it| it.check_txn_permitted(by, request));
+    if check().is_ok() {
+        return Ok(());
+    }
+    replica.read_barrier().await.map_err(error_mapping::unavailable)?;
+    check().map_err(error_mapping::auth)
 }
 
 /// Like [`requester`], but also accepts a local token.

@@ -132,7 +132,7 @@ impl<R: Runtime> KvService<R> {
         });
         timed.succeeded();
         let header = header::at(&self.replica, read.answer.revision);
-        Ok(Response::new(RangeReply::charged(header, read)))
+        Ok(Response::new(RangeReply::new(header, read)))
     }
 
     pub(super) async fn range_stream(

@@ -42,12 +42,8 @@ pub(super) struct RangeReply {
 }
 
 impl RangeReply {
-    pub(super) fn new(header: Option<ResponseHeader>, answer: RangeAnswer) -> Self {
-        Self::charged(header, ChargedRange { answer, deferred: None, charge: Charge::default() })
-    }
-
     /// A reply with deferred key-values can only be sent as a [`Reply`].
-    pub(super) fn charged(header: Option<ResponseHeader>, range: ChargedRange) -> Self {
+    pub(super) fn new(header: Option<ResponseHeader>, range: ChargedRange) -> Self {
         let ChargedRange { answer: RangeAnswer { kvs, more, count, .. }, deferred, charge } = range;
         let head = RangeResponse { header, ..RangeResponse::default() };
         let tail = RangeResponse { more, count, ..RangeResponse::default() };
@@ -184,8 +180,9 @@ mod tests {
             let messages = kvs.iter().map(|kv| messages::key_value(kv)).collect();
             let expected = RangeResponse { header, kvs: messages, more, count };
             let answer = RangeAnswer { revision: 0, kvs: KeyValues::Shared(kvs), more, count };
+            let range = || ChargedRange { answer: answer.clone(), deferred: None, charge: Charge::default() };
 
-            let (mut reply, mut joined) = (RangeReply::new(header, answer.clone()), Vec::new());
+            let (mut reply, mut joined) = (RangeReply::new(header, range()), Vec::new());
             while joined.len() < reply.size() {
                 let mut part = Vec::with_capacity(PART_BYTES.min(reply.size() - joined.len()));
                 reply.append_part(&mut part);
@@ -194,9 +191,9 @@ mod tests {
             }
             prop_assert!(joined == expected.encode_to_vec());
 
-            prop_assert!(RangeReply::new(header, answer.clone()).decoded() == expected);
+            prop_assert!(RangeReply::new(header, range()).decoded() == expected);
 
-            let streamed = StreamReply(RangeReply::new(header, answer));
+            let streamed = StreamReply(RangeReply::new(header, range()));
             let expected = RangeStreamResponse { range_response: Some(expected) };
             prop_assert_eq!(streamed.encoded_len(), expected.encoded_len());
             prop_assert!(streamed.encode_to_vec() == expected.encode_to_vec());

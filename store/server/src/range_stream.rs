@@ -8,11 +8,12 @@ use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
 use detcd_api::etcdserverpb::{RangeRequest, ResponseHeader};
+use detcd_budget::in_own_task;
 use detcd_convert as convert;
 use detcd_machine::Range;
 use detcd_replica::{RangeAnswer, Replica};
 use detcd_runtime::Runtime;
-use detcd_state::Delivery;
+use detcd_state::{ChargedRange, Delivery};
 use futures_util::{Stream, stream};
 use prost::Message;
 use tonic::Status;
@@ -57,7 +58,10 @@ pub(super) fn chunks<R: Runtime>(
 ) -> impl Stream<Item = Result<StreamReply, Status>> {
     let reading = Reading::new(replica, caller, request, limits.max_request_bytes);
     stream::try_unfold(Some(reading), async |reading| match reading {
-        Some(reading) => reading.next().await.map(Some),
+        Some(reading) => {
+            let next = in_own_task::<R, _>(reading.next()).await;
+            next.ok_or(Error::Stopped)?.map(Some)
+        }
         None => Ok(None),
     })
 }
@@ -103,7 +107,12 @@ impl<R: Runtime> Reading<R> {
         let chunk = Range { limit, ..self.range.clone() };
         let Caller { by, account } = &self.caller;
         let read = self.replica.range_for(by, &chunk, account, Delivery::Whole).await;
-        let answer = read.map_err(|error| self.caller.read_error(error))?.answer;
+        let ChargedRange { answer, charge, .. } =
+            read.map_err(|error| self.caller.read_error(error))?;
+        let charge = account.response(charge.bytes());
+        let reply = |header, answer| {
+            StreamReply(RangeReply::new(header, ChargedRange { answer, deferred: None, charge }))
+        };
         let whole = *self.whole.get_or_insert_with(|| Whole {
             header: header::at(&self.replica, answer.revision).unwrap_or_default(),
             count: answer.count,
@@ -117,12 +126,12 @@ impl<R: Runtime> Reading<R> {
             Some(last) if answer.more && !is_full => self.range.key = behind(last),
             _ => {
                 let answer = RangeAnswer { count: whole.count, ..answer };
-                return Ok((StreamReply(RangeReply::new(Some(whole.header), answer)), None));
+                return Ok((reply(Some(whole.header), answer), None));
             }
         }
         self.range.limit -= if limited { sent } else { 0 };
         let answer = RangeAnswer { count: 0, more: false, ..answer };
-        let reply = StreamReply(RangeReply::new(None, answer));
+        let reply = reply(None, answer);
         self.adapt(reply.encoded_len());
         Ok((reply, Some(self)))
     }

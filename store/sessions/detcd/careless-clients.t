@@ -16,7 +16,7 @@ The tools name the client.
 
   $ etcdctl doctor | grep -o 'default slows 127.0.0.1:[0-9]* (limit)'
   default slows 127.0.0.1:* (limit) (glob)
-  $ etcdctl top --once | grep -o 'default: slows 127.0.0.1:[0-9]* (limit)'
+  $ etcdctl top -n 1 | grep -o 'default: slows 127.0.0.1:[0-9]* (limit)'
   default: slows 127.0.0.1:* (limit) (glob)
 
 A range of any size arrives, also through the gateway. A sort by value needs all values at once.

@@ -231,7 +231,8 @@ impl<R: Runtime> State<R> {
                 return Err(Exhausted.into());
             }
             Some(Wanted::Measured { lens, rows }) => {
-                range.charge.grow(rows.memory_bytes())?;
+                // These rows wait for a commit, so they are in memory anyway.
+                range.charge.set(listed + rows.memory_bytes());
                 let (account, part_bytes) = (account.clone(), self.sizes().chunk_bytes);
                 range.deferred =
                     Some(Deferred::start(Source { rows, revisions, account, part_bytes }, lens));

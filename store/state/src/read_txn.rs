@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use detcd_budget::{Account, Charge};
-use detcd_machine::{Command, Outcome, Revision, Row, Txn};
+use detcd_machine::{Command, Outcome, Range, Revision, Row, Txn, TxnOp};
 use detcd_runtime::Runtime;
 
 use super::apply::Fetched;
 use super::{Answer, ReadError, State};
 
-/// The memory of a row and of its message, besides the key and the value.
-const ROW_OVERHEAD_BYTES: usize = 384;
+/// The memory of a row or of its message, besides the key and the value.
+const ROW_OVERHEAD_BYTES: usize = 200;
 
 impl<R: Runtime> State<R> {
     /// Executes a read-only transaction and returns the result with its revision. Starts over if a concurrent write
@@ -28,6 +28,7 @@ impl<R: Runtime> State<R> {
         charge: &mut Charge,
     ) -> Result<Option<Answer>, ReadError> {
         let (_range, _room) = (account.begin_range().await, account.reserve(0).await);
+        self.charge_keys(txn, charge).await?;
         let command = Command::Txn(txn.clone());
         let mut rows = BTreeMap::new();
         let mut epoch = self.settled().await;
@@ -63,17 +64,33 @@ impl<R: Runtime> State<R> {
         Ok(None)
     }
 
-    /// Charges for the rows that `command` would load now. Applying a command cannot fail, so a command that needs too
-    /// much memory must be refused before it is proposed.
-    pub async fn charge_rows(
-        &self,
-        command: &Command,
-        account: &Account,
-    ) -> Result<Charge, ReadError> {
+    /// Charges for the rows that a transaction would load now. Applying a command cannot fail, so a command that needs
+    /// too much memory must be refused before it is proposed.
+    pub async fn charge_rows(&self, txn: Txn, account: &Account) -> Result<Charge, ReadError> {
         let (_range, mut charge) = (account.begin_range().await, account.result());
-        let needed = self.with_machine(|machine| machine.rows_needed(command));
-        self.load(&needed, account, &mut charge, drop).await?;
+        self.charge_keys(&txn, &mut charge).await?;
+        // Several ranges may return the same rows.
+        let mut parts = Vec::new();
+        for range in ranges(&txn).into_iter().skip(1) {
+            parts.push(Txn { success: vec![TxnOp::Range(range.clone())], ..Txn::default() });
+        }
+        parts.push(txn);
+        for part in parts {
+            let needed = self.with_machine(|machine| machine.rows_needed(&Command::Txn(part)));
+            self.load(&needed, account, &mut charge, drop).await?;
+        }
         Ok(charge)
+    }
+
+    /// Charges for the keys that the ranges return, even those that need no rows.
+    async fn charge_keys(&self, txn: &Txn, charge: &mut Charge) -> Result<(), ReadError> {
+        for range in ranges(txn) {
+            let current = Range { count_only: true, revision: 0, ..range.clone() };
+            let count = Box::pin(self.unmetered_range(&current)).await?.count;
+            let keys = if range.limit > 0 { count.min(range.limit) } else { count };
+            charge.grow(keys as usize * ROW_OVERHEAD_BYTES)?;
+        }
+        Ok(())
     }
 
     /// Passes the rows at the sorted `revisions` to `take`. Ends early if a row is gone.
@@ -99,4 +116,13 @@ impl<R: Runtime> State<R> {
         }
         Ok(())
     }
+}
+
+/// The operations that may return many keys.
+fn ranges(txn: &Txn) -> Vec<&Range> {
+    let all = txn.operations().into_iter().filter_map(|op| match op {
+        TxnOp::Range(range) if !range.range_end.is_empty() && !range.count_only => Some(range),
+        _ => None,
+    });
+    all.collect()
 }

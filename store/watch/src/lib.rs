@@ -34,6 +34,7 @@
 
 mod catch_up;
 mod history;
+mod history_read;
 mod hub;
 mod index;
 mod interval_tree;

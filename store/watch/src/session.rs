@@ -9,18 +9,19 @@ use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
-use detcd_budget::{Account, Charge};
+use detcd_budget::{Account, Charge, in_own_task};
 use detcd_machine::Revision;
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use futures_util::future::BoxFuture;
 use futures_util::{Stream, StreamExt};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 
 use super::catch_up::Reading;
 use super::history::{Batch, HistoryError};
+use super::history_read;
 use super::hub::Permit;
 use super::queue::Output;
 use super::range::KeyRange;
@@ -51,18 +52,30 @@ pub(super) struct Session<R> {
     subscription: Subscription,
     account: Account,
     watchers: Charge,
+    /// The memory of the batch that the subscription keeps.
+    kept: Charge,
+    /// Whether any watcher has asked for previous values.
+    wants_previous: bool,
 }
 
 type Responses = mpsc::Sender<Group>;
 
 /// A completed read of the history.
-type Read = (Reading, Result<Batch, HistoryError>, Charge);
+type Read = (Reading, Result<(Batch, Charge), HistoryError>);
 
 impl<R: Runtime> Session<R> {
     pub(super) fn new(service: WatchService<R>, account: Account, metadata: MetadataMap) -> Self {
         let subscription = service.hub.subscribe();
         subscription.queue.charge_to(account.response(0));
-        Self { service, metadata, subscription, watchers: account.call(0), account }
+        Self {
+            service,
+            metadata,
+            subscription,
+            watchers: account.call(0),
+            kept: Charge::default(),
+            wants_previous: false,
+            account,
+        }
     }
 
     /// Serves the stream until the client disconnects, an error occurs or the member stops. If the client requires a
@@ -83,6 +96,9 @@ impl<R: Runtime> Session<R> {
                 reading = self.subscription.next_reading().map(|next| self.read(next));
             }
             self.watchers.set(self.subscription.watcher_count() * WATCHER_BYTES);
+            if self.subscription.kept.is_none() {
+                self.kept.set(0);
+            }
             if tick.is_none() && self.subscription.wants_ticks() {
                 tick = Some(Box::pin(R::sleep(self.service.options.interval::<R>())));
             }
@@ -100,9 +116,9 @@ impl<R: Runtime> Session<R> {
                     Some(request) => self.accept(request.map_err(broken)?).await,
                     None => requests_open = false,
                 },
-                (done, read, _charge) = finished(&mut reading) => {
+                read = finished(&mut reading) => {
                     reading = None;
-                    self.feed(done, read)?;
+                    self.feed(read)?;
                 }
                 permit = responses.reserve(), if sends => {
                     let Ok(permit) = permit else { return Ok(()) };
@@ -145,6 +161,7 @@ impl<R: Runtime> Session<R> {
         if self.account.admit(0).is_err() {
             return Err(Error::RequestTooManyRequests.to_string());
         }
+        self.wants_previous |= request.prev_kv;
         for _ in 0..CHECKS_MAX {
             let permit = self.permit(request).await.map_err(Error::with_code_in_text)?;
             if let Some(user) = &permit.user {
@@ -172,37 +189,19 @@ impl<R: Runtime> Session<R> {
         Ok(Permit { user, revocations })
     }
 
-    /// The read has its own task, because it must not keep its turn while this task waits for something else.
     fn read(&self, reading: Reading) -> BoxFuture<'static, Read> {
         let (hub, account) = (self.service.hub.clone(), self.account.clone());
-        let read = async move {
-            let (Reading { from, to, .. }, limits) = (reading, hub.limits());
-            let _turn = account.stream_turn(limits.batch_bytes_max).await;
-            let batch = hub
-                .history()
-                .events(from, to, limits.batch_revisions_max, limits.batch_bytes_max)
-                .await;
-            let events = batch.iter().flat_map(|it| &it.revisions).flat_map(|(_, events)| events);
-            let charge =
-                account.response(events.map(|it| it.kv.key.len() + it.kv.value.len()).sum());
-            (reading, batch, charge)
-        };
-        let (mut sender, receiver) = oneshot::channel();
-        drop(R::spawn(async move {
-            tokio::select! {
-                biased;
-                () = sender.closed() => {}
-                read = read => drop(sender.send(read)),
-            }
-        }));
-        Box::pin(async move {
-            receiver.await.unwrap_or((reading, Err(HistoryError::Stopped), Charge::default()))
-        })
+        let read =
+            in_own_task::<R, _>(history_read::read(hub, account, reading, self.wants_previous));
+        Box::pin(async move { (reading, read.await.unwrap_or(Err(HistoryError::Stopped))) })
     }
 
-    fn feed(&mut self, reading: Reading, read: Result<Batch, HistoryError>) -> Result<(), Status> {
+    fn feed(&mut self, (reading, read): Read) -> Result<(), Status> {
         match read {
-            Ok(batch) => self.subscription.feed(reading, batch),
+            Ok((batch, charge)) => {
+                self.subscription.feed(reading, batch);
+                self.kept = charge;
+            }
             Err(HistoryError::Compacted { compact_revision }) => {
                 self.subscription.feed_compacted(reading, compact_revision);
             }

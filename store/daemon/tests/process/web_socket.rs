@@ -3,7 +3,7 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use detcd_api::etcdserverpb::AuthenticateRequest;
+use detcd_api::etcdserverpb::{AuthenticateRequest, PutRequest};
 use tokio_tungstenite::tungstenite::protocol::{Message, Role, WebSocket};
 
 use super::connections::{enable_auth, serving};
@@ -61,4 +61,16 @@ async fn an_allowed_page_writes_and_watches_with_its_token() {
 
     let (head, _) = open(&member, "/v3/watch", "origin: http://b.example\r\n");
     assert!(head.starts_with("HTTP/1.1 403"), "{head}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_large_range_is_one_message() {
+    let (member, client) = serving(&[]).await;
+    for key in ["a", "b", "c"] {
+        client.kv().put(PutRequest::new(key, vec![0; 100_000])).await.unwrap();
+    }
+    let (_, mut socket) = open(&member, "/v3/kv/range", "");
+    let answer = ask(&mut socket, r#"{"key":"AA==","range_end":"AA=="}"#);
+    let answer: serde_json::Value = serde_json::from_str(&answer).unwrap();
+    assert_eq!(answer["kvs"].as_array().unwrap().len(), 3);
 }

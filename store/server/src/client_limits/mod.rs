@@ -18,7 +18,7 @@ use tonic::Status;
 
 use self::rate::Rate;
 use self::size::Size;
-use crate::error_mapping;
+use crate::{error_mapping, identity};
 
 pub(crate) use self::size::Growth;
 
@@ -48,8 +48,8 @@ impl<R: Runtime> ClientLimits<R> {
         (by, account): (&Requester, &Account),
         request: Txn,
     ) -> Result<Vec<Growth>, Status> {
-        let operations = operations(&request);
-        let entries = self.entries(replica.config(), |subject| match subject {
+        let operations = request.operations();
+        let mut entries = self.entries(replica.config(), |subject| match subject {
             LimitSubject::User(user) => matches!(by, Requester::User { name, .. } if name == user),
             LimitSubject::Prefix(prefix) => {
                 operations.iter().any(|op| key(op).starts_with(prefix.as_bytes()))
@@ -59,11 +59,9 @@ impl<R: Runtime> ClientLimits<R> {
             return Ok(Vec::new());
         }
         // A client without the permission must not use up a prefix's rate, or learn its size.
-        let permitted = || replica.state().with_machine(|it| it.check_txn_permitted(by, &request));
-        if permitted().is_err() {
-            replica.read_barrier().await.map_err(error_mapping::unavailable)?;
-            permitted().map_err(error_mapping::auth)?;
-        }
+        identity::permit(replica, by, &request).await?;
+        // A user's refused requests must not use up the rate of a prefix.
+        entries.sort_by_key(|it| matches!(it.limit.subject, LimitSubject::Prefix(_)));
         let mut growths = Vec::new();
         for Entry { limit, rate, size } in entries.iter().map(|entry| &**entry) {
             let refuse = |excess: &str, advice: &str| {
@@ -109,13 +107,6 @@ impl<R: Runtime> ClientLimits<R> {
         }
         entries.iter().filter(|entry| applies(&entry.limit.subject)).cloned().collect()
     }
-}
-
-/// The reads, puts and deletions of all branches.
-fn operations(txn: &Txn) -> Vec<&TxnOp> {
-    let all = txn.success.iter().chain(&txn.failure);
-    all.flat_map(|op| if let TxnOp::Txn(nested) = op { operations(nested) } else { vec![op] })
-        .collect()
 }
 
 fn key(op: &TxnOp) -> &[u8] {

@@ -2,6 +2,8 @@
 //!
 //! The client's messages become the body of an ordinary gateway request. Each line of the response becomes a message.
 
+use std::pin::Pin;
+
 use axum::http::header::{self, HeaderValue};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method as Verb, Request, Response, StatusCode};
@@ -20,7 +22,8 @@ use sha1::{Digest as _, Sha1};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_tungstenite::WebSocketStream;
-use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
+use tokio_tungstenite::tungstenite::protocol::frame::Frame as SocketFrame;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{CloseCode, Data, OpCode};
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tonic::Status;
@@ -130,12 +133,15 @@ async fn receive(
 }
 
 /// Sends each frame of the response body as one web socket message. Each frame holds exactly one line.
-async fn send(mut body: Body, sink: &mut SplitSink<Socket, Message>) {
-    while let Some(Ok(frame)) = body.frame().await {
-        let Ok(line) = frame.into_data() else { continue };
-        let text = String::from_utf8_lossy(line.trim_ascii_end()).into_owned();
-        if sink.send(Message::text(text)).await.is_err() {
-            return;
-        }
+async fn send(body: Body, sink: &mut SplitSink<Socket, Message>) -> Option<()> {
+    let (mut parts, mut kind) = (body.into_data_stream().peekable(), Data::Text);
+    while let Some(Ok(part)) = parts.next().await {
+        // Each message of a stream is a line. Any other response is one message, which may come in parts.
+        let line = part.strip_suffix(b"\n").map(|line| part.slice_ref(line));
+        let is_last = line.is_some() || Pin::new(&mut parts).peek().await.is_none();
+        let frame = SocketFrame::message(line.unwrap_or(part), OpCode::Data(kind), is_last);
+        sink.send(Message::Frame(frame)).await.ok()?;
+        kind = if is_last { Data::Text } else { Data::Continue };
     }
+    Some(())
 }

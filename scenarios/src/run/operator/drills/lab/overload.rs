@@ -16,7 +16,7 @@ use crate::dice::Dice;
 use crate::run::operator::drills::monitoring::Metrics;
 use crate::run::operator::drills::requests::{answer, succeed};
 use crate::run::operator::drills::watches::Conversation;
-use crate::run::operator::mistakes::{Checked, require};
+use crate::run::operator::mistakes::{Checked, Trouble, require};
 
 pub(super) const EXPERIMENTS: [Experiment; 4] = [
     Experiment {
@@ -66,9 +66,15 @@ impl Lab {
     /// Fails if the member needs more than its budget during `work`. A program without the simulator's allocator
     /// counts no bytes.
     async fn within_budget<T>(&self, work: impl Future<Output = Checked<T>>) -> Checked<T> {
-        let usage = || self.members.host(1).take_usage();
-        let (before, result) = (usage().map_or(0, |it| it.live_bytes), work.await?);
-        let held = usage().map_or(0, |it| it.peak_bytes.saturating_sub(before)) as usize;
+        let usage = || {
+            self.members
+                .host(1)
+                .take_usage()
+                .filter(|it| it.live_bytes > 0)
+                .ok_or(Trouble::Unsuitable)
+        };
+        let (before, result) = (usage()?.live_bytes, work.await?);
+        let held = usage()?.peak_bytes.saturating_sub(before) as usize;
         require(held < BUDGET_BYTES, || format!("a careless client takes {held} bytes"))?;
         Ok(result)
     }
@@ -96,7 +102,7 @@ async fn unpaged_reads(mut lab: Lab) -> Checked {
         range.set_sort_order(SortOrder::Descend);
         keys.reverse();
     }
-    let careless = lab.connect_with_window(1, 64 << 10).await?;
+    let careless = lab.connect_with_window(1, 8 << 10).await?;
     let read = async |_| {
         let kvs = succeed("an unpaged read", careless.kv().range(range.clone())).await?.kvs;
         let expected =
@@ -106,9 +112,15 @@ async fn unpaged_reads(mut lab: Lab) -> Checked {
         })
     };
     let removal = async {
-        wait(20).await;
+        // The reads must have their revision first.
+        let end = lab.now() + REACTION;
+        while lab.now() < end && lab.metric_of_first("detcd_memory_used_bytes").await? < 100_000.0 {
+            wait(1).await;
+        }
         succeed("a deletion", polite.kv().delete_range(DeleteRangeRequest::all())).await?;
-        compact(&polite, put(&polite, "polite", 0).await?).await
+        compact(&polite, put(&polite, "polite", 0).await?).await?;
+        let is_reading = lab.metric_of_first("detcd_memory_used_bytes").await? > 0.0;
+        if is_reading { Ok(()) } else { Err(Trouble::Unsuitable) }
     };
     lab.within_budget(async { tokio::try_join!(biased; try_join_all((0..3).map(read)), removal) })
         .await?;

@@ -1,0 +1,53 @@
+//! Reads the history for a stream, within the memory and the turns of its client.
+
+use detcd_budget::{Account, Charge};
+use detcd_machine::{EventKind, KeyValue};
+
+use super::catch_up::Reading;
+use super::history::{Batch, HistoryError};
+use super::hub::Hub;
+
+/// The number of revisions whose previous values are measured together.
+const MEASURED_REVISIONS: usize = 8;
+
+pub(super) async fn read(
+    hub: Hub,
+    account: Account,
+    Reading { from, to, .. }: Reading,
+    wants_previous: bool,
+) -> Result<(Batch, Charge), HistoryError> {
+    let limits = hub.limits();
+    let _turn = account.stream_turn(limits.batch_bytes_max).await;
+    let mut batch =
+        hub.history().events(from, to, limits.batch_revisions_max, limits.batch_bytes_max).await?;
+    if wants_previous {
+        limit_deleted_values(&hub, &mut batch).await;
+    }
+    let events = batch.revisions.iter().flat_map(|(_, events)| events);
+    let charge = account.response(events.map(|event| size(&event.kv)).sum());
+    Ok((batch, charge))
+}
+
+/// Shortens a batch whose deletions bring large previous values. The size of a batch does not include those.
+async fn limit_deleted_values(hub: &Hub, batch: &mut Batch) {
+    let mut bytes = 0;
+    for end in (MEASURED_REVISIONS..batch.revisions.len()).step_by(MEASURED_REVISIONS) {
+        let events = batch.revisions[end - MEASURED_REVISIONS..end].iter().flat_map(|it| &it.1);
+        let deleted: Vec<_> =
+            events.filter(|it| it.kind == EventKind::Delete).filter_map(|it| it.prev).collect();
+        if !deleted.is_empty() {
+            // Sending the events reports an error.
+            let values = hub.history().previous(deleted).await.unwrap_or_default();
+            bytes += values.values().map(|kv| size(kv)).sum::<usize>();
+        }
+        if bytes > hub.limits().batch_bytes_max {
+            batch.revisions.truncate(end);
+            batch.through = batch.revisions[end - 1].0;
+            return;
+        }
+    }
+}
+
+fn size(kv: &KeyValue) -> usize {
+    kv.key.len() + kv.value.len()
+}
