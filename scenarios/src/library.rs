@@ -151,6 +151,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("leases-expire-after-elections"),
     script!("leases-while-one-member-grows"),
     script!("clean-stop"),
+    script!("careless-clients"),
     script!("clean-stop-with-backlog"),
     script!("clients-behind-a-proxy"),
     script!("proxy-turns-to-lagging-member"),

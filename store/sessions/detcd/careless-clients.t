@@ -2,7 +2,7 @@ A full prefix refuses only its own growth.
 
   $ printf 'memory-budget-bytes: 33554432\nclient-limits:\n  - prefix=/team/ keys=2 bytes=100\n' >settings.yml
   $ start etcd etcd --config-file settings.yml && ready etcd
-  $ try() { etcdctl "$@" 2>&1 | tail -n 1 | sed 's/.*etcdserver: //'; }
+  $ try() { etcdctl "$@" 2>&1 | tail -n 1 | sed 's/.*etcdserver: //' || true; }
   $ for key in /team/a /team/b /team/c /team/a /other; do try put $key value; done
   OK
   OK
@@ -24,7 +24,7 @@ A range of any size arrives, also through the gateway. A sort by value needs all
   $ head -c 750000 /dev/urandom | base64 -w 0 >value
   $ for key in $(seq 40); do etcdctl put /large/$key <value; done | uniq
   OK
-  $ etcdctl get /large/ --prefix --print-value-only --command-timeout 60s | uniq -c | awk "{ print \$1, length(\$2) }"
+  $ etcdctl get /large/ --prefix --print-value-only | uniq -c | awk "{ print \$1, length(\$2) }"
   40 1000000
   $ curl -sSf 127.0.0.1:2379/v3/kv/range -d '{"key": "L2xhcmdlLw==", "range_end": "L2xhcmdlMA=="}' |
   >   jq -c '[.count, (.kvs | length), ([.kvs[].value | length] | unique)]'

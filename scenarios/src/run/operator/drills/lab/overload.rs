@@ -172,16 +172,18 @@ async fn unread_watches(mut lab: Lab) -> Checked {
 
 /// The polite write waits for the writes in flight, but not for the flood's queue.
 async fn flood_of_writes(lab: Lab) -> Checked {
-    const WRITES: i64 = 4000;
-    let (polite, careless) = (lab.ready().await?, lab.connect(1).await?);
+    const WRITES: usize = 4500;
+    /// The writes in flight, and those that get their turns at the same moment as the polite one.
+    const AHEAD_MAX: i64 = 2 * 1400;
+    let (polite, careless) = (lab.ready().await?, [lab.connect(1).await?, lab.connect(1).await?]);
     let first = put(&polite, "polite", 0).await?;
     lab.stall(1, "wal", Duration::from_millis(300), REACTION);
     let late = async {
         wait(250).await;
         put(&polite, "polite", 0).await
     };
-    let flood = try_join_all((0..WRITES).map(|_| put(&careless, "flood", 0)));
+    let flood = try_join_all((0..WRITES).map(|at| put(&careless[at % 2], "flood", 0)));
     let ahead = tokio::try_join!(biased; flood, late)?.1 - first;
-    require(ahead < WRITES / 2, || format!("a polite write waits for {ahead} writes of a flood"))?;
+    require(ahead <= AHEAD_MAX, || format!("a polite write waits for {ahead} writes of a flood"))?;
     lab.expect_free_budget().await
 }
