@@ -34,6 +34,8 @@ pub struct SnapshotFile<R: Runtime> {
     pub storage_version: String,
     pinned: Pinned<R, Encoded>,
     writer: Writer,
+    /// The bbolt buckets before the `key` bucket.
+    before: Vec<(&'static str, Entries)>,
     /// The bbolt buckets that are written after the `key` bucket. They are small enough to be kept in memory.
     behind: VecDeque<(&'static str, Entries)>,
     rows: Rows,
@@ -88,6 +90,28 @@ fn bounds(stored: Extent) -> Bounds {
     Bounds { entries: stored.rows + 1, bytes, key_bytes: KEY_BYTES }
 }
 
+/// Returns a writer that expects the rows next.
+fn begin_file(before: &[(&str, Entries)], rows: Extent, behind: &[(&str, Entries)]) -> Writer {
+    let mut layout = Layout::new();
+    for (name, entries) in before {
+        layout.bucket(name.as_bytes());
+        entries.iter().for_each(|(key, value)| layout.put(key, value));
+    }
+    layout.reserve(b"key", bounds(rows));
+    for (name, entries) in behind {
+        layout.bucket(name.as_bytes());
+        entries.iter().for_each(|(key, value)| layout.put(key, value));
+    }
+
+    let mut writer = Writer::new(layout);
+    for (name, entries) in before {
+        writer.bucket(name.as_bytes());
+        entries.iter().for_each(|(key, value)| writer.put(key, value));
+    }
+    writer.bucket(b"key");
+    writer
+}
+
 /// Rows in etcd's encoding.
 #[derive(Debug)]
 struct Encoded {
@@ -127,6 +151,9 @@ impl Encoded {
 }
 
 impl<R: Runtime> SnapshotFile<R> {
+    /// The metadata with which a client asks for [`Self::without_keys`].
+    pub const WITHOUT_KEYS: &str = etcd_format::WITHOUT_KEYS;
+
     pub async fn of(
         applied: &State<R>,
         permit: Option<OwnedSemaphorePermit>,
@@ -138,29 +165,13 @@ impl<R: Runtime> SnapshotFile<R> {
         let (before, behind) =
             (etcd_format::before_rows(&machine), etcd_format::behind_rows(&machine, &state));
         let rows = Rows { last: None, revision: machine.revision() };
-
-        let mut layout = Layout::new();
-        for (name, entries) in &before {
-            layout.bucket(name.as_bytes());
-            entries.iter().for_each(|(key, value)| layout.put(key, value));
-        }
-        layout.reserve(b"key", bounds(pinned.bounds()));
-        for (name, entries) in &behind {
-            layout.bucket(name.as_bytes());
-            entries.iter().for_each(|(key, value)| layout.put(key, value));
-        }
-
-        let mut writer = Writer::new(layout);
-        for (name, entries) in &before {
-            writer.bucket(name.as_bytes());
-            entries.iter().for_each(|(key, value)| writer.put(key, value));
-        }
-        writer.bucket(b"key");
+        let writer = begin_file(&before, pinned.bounds(), &behind);
         Ok(Self {
             storage_version: detcd_config::version::storage(machine.cluster_version()),
             remaining: writer.total_bytes(),
             pinned,
             writer,
+            before,
             behind: behind.into(),
             rows,
             progress: Progress::Rows,
@@ -169,6 +180,13 @@ impl<R: Runtime> SnapshotFile<R> {
             meter: applied.meter().clone(),
             _permit: permit,
         })
+    }
+
+    /// Leaves out all rows. No piece may have been taken.
+    pub fn without_keys(mut self) -> Self {
+        assert_eq!(self.remaining, self.writer.total_bytes(), "the file is unread");
+        self.writer = begin_file(&self.before, Extent::default(), self.behind.make_contiguous());
+        Self { remaining: self.writer.total_bytes(), progress: Progress::Behind, ..self }
     }
 
     fn file_state(

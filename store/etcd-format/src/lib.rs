@@ -17,3 +17,6 @@ pub use self::membership::FileMembership;
 pub use self::metadata::{Entries, FileMember, FileState, before_rows, behind_rows};
 pub use self::raft_snapshot::{RaftSnapshot, file_name as raft_snapshot_name};
 pub use self::row::{RowKey, decode_row, encode_row, encoded_row_len};
+
+/// A `Snapshot` call with this metadata gets a file without rows. etcd ignores it.
+pub const WITHOUT_KEYS: &str = "detcd-without-keys";

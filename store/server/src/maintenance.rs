@@ -1,6 +1,8 @@
 //! Serves etcd's gRPC service `Maintenance`: status, alarms, hashes, snapshots, defragmentation, leadership transfer
 //! and downgrades.
 
+mod without_keys;
+
 use std::pin::Pin;
 
 use detcd_api::Error;
@@ -141,6 +143,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
     /// Streams a snapshot as an etcd database file.
     async fn snapshot(&self, request: Request<SnapshotRequest>) -> RpcResult<Self::SnapshotStream> {
         let file = self.replica.snapshot_file().await.map_err(error_mapping::unavailable)?;
+        let file = without_keys::if_asked(file, &request);
         // The guard has checked the headers, but a client can send the message much later, when its token has ended.
         let headers = request.into_parts().0.into_headers();
         identity::admit(&self.replica, "/etcdserverpb.Maintenance/Snapshot", &headers).await?;
