@@ -9,7 +9,7 @@ use detcd_runtime::Runtime;
 use crate::backup::now;
 use crate::{Backup, Retention, Site};
 
-const RETRY_PAUSE: Duration = Duration::from_secs(60);
+pub(crate) const RETRY_PAUSE: Duration = Duration::from_secs(60);
 /// How often the schedule reads the wall clock. One long sleep would end at the wrong time if the machine is suspended
 /// or its clock is adjusted.
 const CLOCK_PAUSE: Duration = Duration::from_secs(1);
@@ -81,7 +81,7 @@ impl Job {
     }
 
     /// Receives a snapshot of the first endpoint that is up to date. Returns its name and its revision.
-    async fn receive<R: Runtime, S: Site>(
+    pub(crate) async fn receive<R: Runtime, S: Site>(
         &self,
         site: &S,
         to: &S::Scratch,
@@ -116,7 +116,7 @@ async fn download<S: Site>(site: &S, member: &S::Member, to: &S::Scratch) -> Res
 }
 
 /// The end of the period that contains `time`. Periods are counted from 1970, so days end at midnight UTC.
-fn period_end(time: DateTime<Utc>, period: Duration) -> DateTime<Utc> {
+pub(crate) fn period_end(time: DateTime<Utc>, period: Duration) -> DateTime<Utc> {
     let (seconds, period) = (u64::try_from(time.timestamp()).unwrap_or(0), period.as_secs());
     DateTime::UNIX_EPOCH + Duration::from_secs((seconds / period + 1) * period)
 }

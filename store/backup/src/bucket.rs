@@ -4,8 +4,9 @@ use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 use std::path::Path;
 
+use bytes::Bytes;
 use detcd_backup_policy::is_plain;
-use futures_util::TryStreamExt as _;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::aws::AmazonS3;
 use object_store::path::Path as ObjectPath;
 use object_store::{MultipartUpload, ObjectStore as _, ObjectStoreExt as _};
@@ -76,6 +77,36 @@ impl Bucket {
 
     pub(crate) async fn remove(&self, name: &str) -> io::Result<()> {
         self.store.delete(&self.object(name)).await.map_err(explained)
+    }
+
+    pub(crate) async fn remove_all(&self, names: &[String]) -> io::Result<()> {
+        let objects: Vec<_> = names.iter().map(|name| Ok(self.object(name))).collect();
+        let mut removals = self.store.delete_stream(stream::iter(objects).boxed());
+        while removals.try_next().await.map_err(explained)?.is_some() {}
+        Ok(())
+    }
+
+    pub(crate) async fn read(&self, name: &str) -> io::Result<Bytes> {
+        self.store
+            .get(&self.object(name))
+            .await
+            .map_err(explained)?
+            .bytes()
+            .await
+            .map_err(explained)
+    }
+
+    pub(crate) async fn write(&self, name: &str, content: Bytes) -> io::Result<()> {
+        self.store.put(&self.object(name), content.into()).await.map(drop).map_err(explained)
+    }
+
+    pub(crate) async fn folders(&self) -> io::Result<Vec<String>> {
+        let listed = self.store.list_with_delimiter(Some(&self.prefix)).await.map_err(explained)?;
+        Ok(listed.common_prefixes.iter().filter_map(|it| Some(it.filename()?.to_owned())).collect())
+    }
+
+    pub(crate) fn folder(&self, name: &str) -> Self {
+        Self { store: self.store.clone(), prefix: self.object(name) }
     }
 
     fn object(&self, name: &str) -> ObjectPath {

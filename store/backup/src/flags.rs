@@ -7,6 +7,7 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use clap::error::ErrorKind;
 use clap::{Arg, Args, CommandFactory as _, Parser, Subcommand};
+use detcd_backup_policy::changes::Moment;
 use detcd_backup_policy::parse_label;
 use detcd_ctl::cli::{Global, plain_switches};
 use detcd_ctl::{duration, environment, offline};
@@ -44,8 +45,10 @@ pub(crate) enum Action {
     List(Box<LocationFlags>),
     /// Check that the newest backup can be restored
     Verify(Box<Verify>),
-    /// Create a data directory from the newest good backup
+    /// Create a data directory from the newest good backup, or for any moment
     Restore(Box<Restore>),
+    /// Show and then undo the changes below a prefix since a moment, on a running cluster
+    Undo(Box<Undo>),
 }
 
 #[derive(Args, Debug)]
@@ -65,6 +68,9 @@ pub(crate) struct Save {
     /// Keep running, and save one backup in each period, such as 30m, 6h or 1d
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub(crate) every: Option<Duration>,
+    /// Also store the changes between the backups, so that any moment can be restored
+    #[arg(long, requires = "every")]
+    pub(crate) changes: bool,
     /// Keep this many of the newest backups (default: all)
     #[arg(long, value_name = "COUNT", value_parser = parse_count)]
     pub(crate) keep: Option<NonZeroUsize>,
@@ -96,6 +102,10 @@ pub(crate) struct Verify {
 #[group(skip)]
 #[command(mut_args = hide_unused, mut_arg("arguments", as_backup_name))]
 pub(crate) struct Restore {
+    /// Restore a moment from the stored changes: a revision, a time such as 2026-01-31T12:00:00Z, or latest
+    #[arg(long, value_name = "MOMENT", value_parser = parse_moment)]
+    #[arg(conflicts_with_all = ["before", "arguments"])]
+    pub(crate) at: Option<Moment>,
     /// Use the last good backup up to this time, such as 2026-01-31T12:00:00Z
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(crate) before: Option<DateTime<Utc>>,
@@ -105,17 +115,43 @@ pub(crate) struct Restore {
     pub(crate) member: offline::cli::Restore,
 }
 
+#[derive(Args, Debug)]
+#[command(mut_args = hide_unused)]
+pub(crate) struct Undo {
+    /// Undo the changes of the keys that start with this text
+    #[arg(long)]
+    pub(crate) prefix: OsString,
+    /// The moment to go back to: a revision, or a time such as 2026-01-31T12:00:00Z
+    #[arg(long, value_name = "MOMENT", value_parser = parse_moment)]
+    pub(crate) since: Moment,
+    /// Do not ask for confirmation
+    #[arg(long)]
+    pub(crate) yes: bool,
+    #[command(flatten)]
+    pub(crate) place: LocationFlags,
+    #[command(flatten, next_help_heading = "Cluster (also from ETCDCTL_* variables)")]
+    pub(crate) cluster: Global,
+}
+
 impl Command {
     /// Parses the arguments after `backup` and the `ETCDCTL_*` variables. As usual in clap, `--help` returns an `Err`.
     pub fn read(mut arguments: Vec<OsString>) -> Result<Self, clap::Error> {
-        if arguments.first().is_some_and(|action| action == "save") {
+        if arguments.first().is_some_and(|action| action == "save" || action == "undo") {
             let conflict =
                 |failure| Self::command().error(ErrorKind::ArgumentConflict, message(failure));
             let flags =
                 environment::merged(arguments.split_off(1), variables()).map_err(conflict)?;
             arguments.extend(flags);
         }
-        Self::try_parse_from(plain_switches(arguments))
+        Self::try_parse_from(plain_switches(arguments.into_iter().flat_map(split_prefix)))
+    }
+}
+
+/// In `detcdctl`, `--prefix` is a switch, so [`plain_switches`] would drop the value of `--prefix=1`.
+fn split_prefix(argument: OsString) -> Vec<OsString> {
+    match argument.to_str().and_then(|text| text.strip_prefix("--prefix=")) {
+        Some(value) if !value.starts_with('-') => vec!["--prefix".into(), value.into()],
+        _ => vec![argument],
     }
 }
 
@@ -151,4 +187,13 @@ fn parse_count(text: &str) -> Result<NonZeroUsize, &'static str> {
 
 fn parse_time(text: &str) -> Result<DateTime<Utc>, &'static str> {
     text.parse().map_err(|_| "use a time with its zone, such as 2026-01-31T12:00:00Z")
+}
+
+fn parse_moment(text: &str) -> Result<Moment, &'static str> {
+    match (text.parse(), parse_time(text)) {
+        _ if text == "latest" => Ok(Moment::Latest),
+        (Ok(revision @ 1..), _) => Ok(Moment::Revision(revision)),
+        (_, Ok(time)) => Ok(Moment::Time(time.into())),
+        _ => Err("use a revision, a time with its zone such as 2026-01-31T12:00:00Z, or latest"),
+    }
 }

@@ -8,16 +8,19 @@
 //! A backup is a plain snapshot file with the time in its name. There is no index that could be lost or outdated.
 
 mod bucket;
+mod change_files;
 mod flags;
 mod https;
 mod inspect;
 mod location;
+mod moment;
 mod output;
 mod restore;
 mod s3_settings;
 mod save;
 mod scratch;
 mod snapshot;
+mod undo;
 
 pub use self::flags::Command;
 
@@ -30,5 +33,6 @@ pub async fn run(command: &Command) -> Result<(), String> {
         Action::List(flags) => inspect::list(flags).await,
         Action::Verify(flags) => inspect::verify(flags).await,
         Action::Restore(flags) => restore::run(flags).await,
+        Action::Undo(flags) => undo::run(flags).await,
     }
 }

@@ -19,12 +19,12 @@ use crate::scratch::Scratch;
 use crate::snapshot;
 
 pub(crate) struct Location {
-    name: String,
+    pub(crate) name: String,
     label: Option<String>,
-    medium: Medium,
+    pub(crate) medium: Medium,
 }
 
-enum Medium {
+pub(crate) enum Medium {
     Folder(PathBuf),
     Bucket(Bucket),
 }
@@ -118,6 +118,8 @@ impl Location {
     }
 
     pub(crate) async fn remove(&self, backup: &Backup) -> Result<(), String> {
+        // Without their snapshot, nothing would find the changes again.
+        self.remove_changes(backup).await?;
         let removed = match &self.medium {
             Medium::Folder(folder) => fs::remove_file(folder.join(backup.to_string())),
             Medium::Bucket(bucket) => bucket.remove(&backup.to_string()).await,

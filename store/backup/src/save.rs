@@ -1,16 +1,23 @@
 //! The `save` command.
 
+use std::fs::File;
+use std::io::Write as _;
+
+use bytes::Bytes;
 use detcd_api::etcdserverpb::{RangeRequest, RangeResponse};
+use detcd_backup_policy::changes::{ChangeSite, Connection, FileName, Pieces, Summary};
 use detcd_backup_policy::{Backup, Job, Retention, Site};
 use detcd_ctl::cli::Global;
 use detcd_ctl::discovery;
+use detcd_ctl::session::Session;
 use detcd_runtime::tokio::TokioRuntime;
+use futures_util::TryStreamExt as _;
 
 use crate::flags::Save;
 use crate::location::Location;
 use crate::output::{self, message};
 use crate::scratch::Scratch;
-use crate::snapshot;
+use crate::snapshot::{self, OpenSnapshot};
 
 const DEFAULT_LABEL: &str = "etcd";
 
@@ -22,6 +29,11 @@ pub(crate) async fn run(flags: &Save) -> Result<(), String> {
         timeout: flags.timeout,
     };
     let site = RealSite { cluster: &flags.cluster, location: Location::new(&flags.place)? };
+    if flags.changes {
+        // This creates a missing folder. The job reports any problem with it, and tries again.
+        let _ = site.scratch();
+        return job.run_with_changes::<TokioRuntime>(&site).await;
+    }
     job.run::<TokioRuntime>(&site).await
 }
 
@@ -77,5 +89,45 @@ impl Site for RealSite<'_> {
 
     fn warn(&self, problem: &str) {
         output::warn(problem);
+    }
+}
+
+impl ChangeSite for RealSite<'_> {
+    async fn connect(&self, member: &Global) -> Result<Box<dyn Connection>, String> {
+        let session = Session::open_without_retry(&member.endpoints[0], member).await;
+        Ok(Box::new(session.map_err(message)?.client))
+    }
+
+    async fn collect(&self, mut pieces: Pieces, to: &Scratch) -> Result<(), String> {
+        let failed = |error| format!("cannot write {}: {error}", to.file().display());
+        let mut file = File::create(to.file()).map_err(failed)?;
+        while let Some(piece) = pieces.try_next().await? {
+            file.write_all(&piece).map_err(failed)?;
+        }
+        Ok(())
+    }
+
+    async fn summarize(&self, snapshot: &Scratch) -> Result<Summary, String> {
+        let file = OpenSnapshot::new(&snapshot.file())?;
+        tokio::task::spawn_blocking(move || Summary::of(&file))
+            .await
+            .map_err(|it| it.to_string())?
+    }
+
+    async fn list_changes(&self, backup: &Backup) -> Result<Vec<FileName>, String> {
+        self.location.list_changes(backup).await
+    }
+
+    async fn read_changes(&self, backup: &Backup, name: FileName) -> Result<Bytes, String> {
+        self.location.read_changes(backup, name).await
+    }
+
+    async fn write_changes(
+        &self,
+        backup: &Backup,
+        name: FileName,
+        content: Bytes,
+    ) -> Result<(), String> {
+        self.location.write_changes(backup, name, content).await
     }
 }

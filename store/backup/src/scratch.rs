@@ -35,7 +35,11 @@ impl Scratch {
     }
 
     pub(crate) fn file(&self) -> PathBuf {
-        self.folder.path().join("snapshot")
+        self.path("snapshot")
+    }
+
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
     }
 }
 

@@ -1,9 +1,12 @@
 //! Receives and verifies snapshot files.
 
+use std::fs::File;
 use std::io;
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
 use detcd_api::etcdserverpb::{RangeRequest, RangeResponse};
+use detcd_bolt::ReadAt;
 use detcd_ctl::cli::{Global, Save, Snapshot};
 use detcd_ctl::failure::Failure;
 use detcd_ctl::offline::verify::Verdict;
@@ -38,7 +41,27 @@ pub(crate) async fn verified_revision(file: &Path) -> io::Result<i64> {
 /// Checks a snapshot file. On Linux, the file is first evicted from the page cache, so that the check reads the disk.
 pub(crate) async fn verify(path: &Path) -> io::Result<Verdict> {
     #[cfg(target_os = "linux")]
-    let _ = rustix::fs::fadvise(std::fs::File::open(path)?, 0, None, rustix::fs::Advice::DontNeed);
+    let _ = rustix::fs::fadvise(File::open(path)?, 0, None, rustix::fs::Advice::DontNeed);
     let path = path.display().to_string();
     tokio::task::spawn_blocking(move || offline::verify::verify(&path)).await?
+}
+
+pub(crate) struct OpenSnapshot(File);
+
+impl OpenSnapshot {
+    pub(crate) fn new(path: &Path) -> Result<Self, String> {
+        File::open(path)
+            .map(Self)
+            .map_err(|error| format!("cannot read {}: {error}", path.display()))
+    }
+}
+
+impl ReadAt for OpenSnapshot {
+    fn size(&self) -> io::Result<u64> {
+        Ok(self.0.metadata()?.len())
+    }
+
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        self.0.read_exact_at(buffer, offset)
+    }
 }

@@ -110,7 +110,16 @@ impl Session {
 
     /// Like [`Self::open_for_rescue`], but makes one attempt to connect, and prints no warning.
     pub(crate) async fn open_once(endpoint: &str, global: &Global) -> Result<Self> {
-        let (transport, login) = (Transport::new(global)?, Login::of(global)?.for_rescue());
+        Self::dial(endpoint, global, Login::for_rescue).await
+    }
+
+    /// Like [`Self::open_one`], but makes one attempt to connect, and prints no warning.
+    pub async fn open_without_retry(endpoint: &str, global: &Global) -> Result<Self> {
+        Self::dial(endpoint, global, |login| login).await
+    }
+
+    async fn dial(endpoint: &str, global: &Global, adapt: fn(Login) -> Login) -> Result<Self> {
+        let (transport, login) = (Transport::new(global)?, adapt(Login::of(global)?));
         let connection = transport.connect(endpoint).await.map_err(Failure::error)?;
         Self::over(connection, vec![endpoint.to_owned()], global.limit(), login, transport).await
     }

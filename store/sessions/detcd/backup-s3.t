@@ -39,6 +39,22 @@ A restore skips a damaged object.
   $ etcdctl get 7 --print-value-only | tr -d '\n' | cmp - value
   $ stop etcd && start etcd etcd --data-dir empty && ready etcd
 
+Changes are stored in the bucket too, and are removed with their snapshot.
+
+  $ start job etcd backup save s3://bucket/live --every 36500d --changes --s3-cacert ca.crt
+  $ stored() { backup list s3://bucket/live | grep "revisions 1 to $1"; }
+  $ eventually stored 1 && etcdctl put a 1 && etcdctl put a 2 && eventually stored 3 && stop job
+  etcd: revisions 1 to 1 can be restored
+  OK
+  OK
+  etcd: revisions 1 to 3 can be restored
+  $ backup undo s3://bucket/live --prefix a --since 2 --yes && etcdctl get a --print-value-only
+  revert a
+  set 1 key back to revision 2
+  1
+  $ backup save s3://bucket/live --keep 1 >/dev/null && s3 'bucket?prefix=live' | grep -o '<Key>[^<]*'
+  <Key>live/etcd_*.bak (glob)
+
 A backup that cannot be read back is discarded, and no older backup is removed for it. If a download fails, `restore`
 stops instead of skipping the backup as damaged.
 

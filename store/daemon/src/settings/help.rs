@@ -9,7 +9,7 @@ use super::table::FLAGS;
 pub(super) fn text() -> String {
     let mut text = "A strongly consistent key-value store with etcd's v3 API.\n\n\
                     Usage: detcd [flags]\n       \
-                    detcd backup save|list|verify|restore [flags]\n       \
+                    detcd backup save|list|verify|restore|undo [flags]\n       \
                     detcd takeover check|undo [flags]\n       \
                     detcd gateway start [flags]\n       \
                     detcd grpc-proxy start [flags]\n\n\

@@ -1,0 +1,248 @@
+//! Tells which moments can be restored, and from which files.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use super::{Chain, FileName, Time};
+use crate::Backup;
+
+/// A longer time in which the cluster's state is unknown is a gap.
+const UNKNOWN_MAX: Duration = Duration::from_secs(5);
+const HINT: &str = "`detcd backup list` shows what can be restored";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Moment {
+    Revision(i64),
+    Time(Time),
+    Latest,
+}
+
+/// The files that lead to a moment.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Route {
+    pub backup: Backup,
+    /// The last file may reach beyond `revision`.
+    pub files: Vec<FileName>,
+    pub revision: i64,
+    /// The time at which the leases and users were read.
+    pub time: Time,
+    /// Whether the revision lies in a gap of times, so that the leases and users may be much older than the keys.
+    pub is_in_gap: bool,
+}
+
+/// The chains of one label, oldest first.
+#[derive(Debug, Clone)]
+pub struct Catalog(pub Vec<Chain>);
+
+impl Catalog {
+    /// The revisions that can be restored, in the order in which the cluster had them.
+    pub fn revisions(&self) -> Vec<RangeInclusive<i64>> {
+        let mut ranges: Vec<RangeInclusive<i64>> = Vec::new();
+        let mut previous = None;
+        for chain in &self.0 {
+            let Some(next) = chain.revisions() else { continue };
+            let rewinds = previous.replace(chain).is_some_and(|earlier| chain.rewinds(earlier));
+            match ranges.last_mut() {
+                Some(last) if !rewinds && *next.start() <= last.end() + 1 => {
+                    *last = *last.start()..=*last.end().max(next.end());
+                }
+                _ => ranges.push(next),
+            }
+        }
+        ranges
+    }
+
+    /// The times that can be restored, in order.
+    pub fn times(&self) -> Vec<RangeInclusive<Time>> {
+        let mut known: Vec<_> = self.0.iter().flat_map(Chain::known_times).collect();
+        known.sort();
+        let mut ranges: Vec<RangeInclusive<Time>> = Vec::new();
+        for (start, end) in known {
+            match ranges.last_mut() {
+                Some(last) if start.since(*last.end()) <= UNKNOWN_MAX => {
+                    *last = *last.start()..=end.max(*last.end());
+                }
+                _ => ranges.push(start..=end),
+            }
+        }
+        ranges
+    }
+
+    /// The revisions that are missing between the restorable ones.
+    pub fn gaps(&self) -> Vec<RangeInclusive<i64>> {
+        let ranges = self.revisions();
+        let between = ranges.windows(2).map(|pair| pair[0].end() + 1..=pair[1].start() - 1);
+        between.filter(|gap| !gap.is_empty()).collect()
+    }
+
+    /// Fails unless exactly this moment can be restored.
+    pub fn route(&self, moment: Moment) -> Result<Route, String> {
+        if self.0.iter().all(|chain| chain.files.is_empty() && !chain.is_cut) {
+            return Err(
+                "no changes are stored; `detcd backup save --changes` stores them".to_owned()
+            );
+        }
+        let route = match moment {
+            Moment::Revision(revision) => self.route_to_revision(revision),
+            Moment::Time(time) => self.route_to_time(time),
+            Moment::Latest => self.route_to_end(),
+        };
+        route.map_err(|problem| format!("{problem}; {HINT}"))
+    }
+
+    fn route_to_revision(&self, revision: i64) -> Result<Route, String> {
+        let has_it = |chain: &&Chain| chain.revisions().is_some_and(|it| it.contains(&revision));
+        let holders: Vec<&Chain> = self.0.iter().filter(has_it).collect();
+        if self.revisions().iter().filter(|range| range.contains(&revision)).count() > 1
+            && let [first, .., last] = holders[..]
+        {
+            return Err(format!(
+                "the cluster had revision {revision} twice, after {} and after {}, so give a time",
+                first.backup, last.backup
+            ));
+        }
+        let routes = holders.into_iter().map(|chain| {
+            route(chain, chain.files.partition_point(|it| it.revision <= revision) - 1, revision)
+        });
+        routes.max_by_key(|route| route.time).ok_or_else(|| {
+            format!("revision {revision} is not stored{}", neighbours(&self.revisions(), revision))
+        })
+    }
+
+    fn route_to_time(&self, time: Time) -> Result<Route, String> {
+        let times = self.times();
+        let marks = self.0.iter().filter_map(|chain| {
+            Some((chain, chain.files.iter().rposition(|it| it.is_mark() && it.time <= time)?))
+        });
+        let (chain, place) = marks
+            .max_by_key(|(chain, place)| chain.files[*place].time)
+            .filter(|_| times.iter().any(|range| range.contains(&time)))
+            .ok_or_else(|| {
+                format!("the state at {time} is not stored{}", neighbours(&times, time))
+            })?;
+        Ok(route(chain, place, chain.files[place].revision))
+    }
+
+    fn route_to_end(&self) -> Result<Route, String> {
+        let end = |chain: &Chain| chain.files.last().map(|last| (last.revision, last.time));
+        // A chain goes on until its successor has caught up, so the newest one need not reach furthest.
+        let mut best = 0;
+        for (place, chain) in self.0.iter().enumerate() {
+            if end(chain) >= end(&self.0[best]) || chain.rewinds(&self.0[best]) {
+                best = place;
+            }
+        }
+        let (chain, later) = (&self.0[best], &self.0[best..]);
+        if let Some(cut) = later.iter().find_map(Chain::cut) {
+            return Err(cut);
+        }
+        let (revision, time) = end(chain).unwrap_or_default();
+        match later.iter().rfind(|it| it.files.is_empty() && Time::from(it.backup.time) >= time) {
+            Some(newer) => Err(format!("{} is newer than the stored changes", newer.backup)),
+            None => Ok(route(chain, chain.files.len() - 1, revision)),
+        }
+    }
+}
+
+/// `place` is the last file that counts as a whole.
+fn route(chain: &Chain, place: usize, revision: i64) -> Route {
+    let whole = chain.files[place];
+    let ends_there = whole.revision == revision;
+    let is_exact = ends_there && (whole.is_mark() || place == 0);
+    let unknown =
+        chain.files[place + 1..].iter().find_map(|it| Some(it.time.since(it.unchanged_until?)));
+    Route {
+        backup: chain.backup.clone(),
+        files: chain.files[..=place + usize::from(!ends_there)].to_vec(),
+        revision,
+        time: whole.time,
+        is_in_gap: !is_exact && unknown.is_none_or(|unknown| unknown > UNKNOWN_MAX),
+    }
+}
+
+fn neighbours<T: Ord + Copy + std::fmt::Display>(
+    ranges: &[RangeInclusive<T>],
+    missing: T,
+) -> String {
+    let before = ranges.iter().map(|it| *it.end()).filter(|end| *end < missing).max();
+    let after = ranges.iter().map(|it| *it.start()).filter(|start| *start > missing).min();
+    match (before, after) {
+        (Some(before), Some(after)) => format!(": there is a gap between {before} and {after}"),
+        (Some(before), None) => format!(": the changes end at {before}"),
+        (None, Some(after)) => format!(": the changes begin at {after}"),
+        (None, None) => String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use chrono::DateTime;
+
+    use super::*;
+
+    /// Each file is given as its second, its revision, and the second until which nothing had changed.
+    fn chain(files: &[(i64, i64, i64)]) -> Chain {
+        let time = DateTime::from_timestamp(files[0].0, 0).unwrap();
+        let (backup, mut last) = (Backup { time, label: "a".into() }, FileName::default());
+        let names = files.iter().map(|&(second, revision, unchanged)| {
+            let (time, previous) = (Time(second * 1000), last.checksum);
+            let unchanged_until = (unchanged > 0).then_some(Time(unchanged * 1000));
+            last = FileName { time, revision, unchanged_until, previous, checksum: 0 }
+                .sealed(&backup, &[]);
+            last
+        });
+        let names = names.collect();
+        Chain::new(backup, names)
+    }
+
+    fn at(catalog: &Catalog, second: i64) -> Option<i64> {
+        catalog.route(Moment::Time(Time(second * 1000))).ok().map(|route| route.revision)
+    }
+
+    #[test]
+    fn an_idle_time_can_be_restored_but_an_unobserved_one_cannot() {
+        let catalog = Catalog(vec![chain(&[(1, 5, 0), (2, 6, 1), (50, 8, 49), (90, 20, 50)])]);
+        let found = [1, 2, 49, 50, 70, 90, 91].map(|second| at(&catalog, second));
+        assert_eq!(found, [None, Some(6), Some(6), Some(8), None, Some(20), None]);
+        let in_gap = [7, 8, 9, 20].map(|it| catalog.route(Moment::Revision(it)).unwrap().is_in_gap);
+        assert_eq!(in_gap, [false, false, true, false]);
+    }
+
+    #[test]
+    fn a_missing_file_ends_the_chain() {
+        let Chain { backup, mut files, .. } = chain(&[(1, 5, 0), (2, 6, 1), (3, 7, 2), (4, 8, 3)]);
+        files.remove(2);
+        let mut catalog = Catalog(vec![Chain::new(backup, files)]);
+        assert!(catalog.route(Moment::Latest).unwrap_err().contains("after revision 6"));
+        catalog.0.push(chain(&[(20, 10, 0)]));
+        assert_eq!(catalog.gaps(), [7..=9]);
+        assert!(catalog.route(Moment::Revision(8)).unwrap_err().contains("gap between 6 and 10"));
+        assert_eq!(catalog.route(Moment::Latest).unwrap().revision, 10);
+    }
+
+    #[test]
+    fn a_late_write_does_not_cut_the_chain() {
+        let long = chain(&[(1, 5, 0), (3, 7, 1), (4, 8, 3)]);
+        let late = chain(&[(1, 5, 0), (2, 6, 1)]).files[1];
+        let both = Chain::new(long.backup, [&long.files[..], &[late]].concat());
+        assert_eq!((both.files, both.is_cut), (long.files, false));
+    }
+
+    #[test]
+    fn a_revision_is_ambiguous_only_if_the_cluster_went_back() {
+        let old = chain(&[(1, 5, 0), (2, 6, 1), (4, 9, 3)]);
+        let overlap = Catalog(vec![old.clone(), chain(&[(3, 7, 0)])]);
+        assert!(overlap.route(Moment::Revision(7)).is_ok());
+        assert_eq!(overlap.route(Moment::Latest).unwrap().revision, 9);
+        let rewound = Catalog(vec![old, chain(&[(30, 7, 0)])]);
+        assert!(rewound.route(Moment::Revision(7)).unwrap_err().contains("twice"));
+        assert_eq!(rewound.route(Moment::Latest).unwrap().revision, 7);
+    }
+
+    #[test]
+    fn the_latest_moment_never_hides_a_newer_snapshot() {
+        let plain = Chain::new(chain(&[(9, 9, 0)]).backup, Vec::new());
+        let catalog = Catalog(vec![chain(&[(1, 5, 0), (2, 6, 1)]), plain]);
+        assert!(catalog.route(Moment::Latest).unwrap_err().contains("is newer"));
+    }
+}

@@ -1,0 +1,99 @@
+//! Reads the users, the leases and the revision of a cluster.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use detcd_api::etcdserverpb::RangeRequest;
+use detcd_runtime::Runtime;
+use futures_util::future::try_join_all;
+use futures_util::stream;
+
+use super::connection::{Connection, text, within};
+use super::file::{State, Users};
+use super::summary::{Leases, checksum};
+use super::{ChangeSite, Summary, Time};
+
+const PARALLEL_CALLS: usize = 64;
+
+pub(super) struct Probe {
+    pub(super) revision: i64,
+    /// Nothing in the probe happened after this time.
+    pub(super) time: Time,
+    /// How long reading the revision took.
+    pub(super) delay: Duration,
+    /// Its witness is still the stored one.
+    pub(super) state: State,
+    pub(super) leases: Leases,
+    /// Present if they differ from the stored ones.
+    pub(super) users: Option<Users>,
+}
+
+impl Probe {
+    pub(super) async fn take<R: Runtime>(
+        site: &impl ChangeSite,
+        member: &dyn Connection,
+        (stored, known): (&State, Option<&Leases>),
+        patience: Duration,
+    ) -> Result<Self, String> {
+        // This call is linearizable, so the member's leases are up to date after it.
+        let auth = within::<R, _>(patience, member.auth_status()).await.map_err(text)?;
+        let (mut state, mut users) = (stored.clone(), None);
+        if (auth.enabled, auth.auth_revision) != (state.auth_enabled, state.auth_revision) {
+            let summary = read_users::<R>(site, member, patience).await?;
+            if summary.state.auth_revision < auth.auth_revision {
+                return Err("a snapshot has outdated users".to_owned());
+            }
+            state = State { witness: state.witness, ..summary.state };
+            users = Some(summary.users);
+        }
+
+        let (mut leases, mut new) = (Leases::new(), BTreeSet::new());
+        for lease in within::<R, _>(patience, member.leases()).await.map_err(text)?.leases {
+            match known.and_then(|known| known.get(&lease.id)) {
+                Some(ttl) => _ = leases.insert(lease.id, *ttl),
+                None => _ = new.insert(lease.id),
+            }
+        }
+        leases.extend(read_leases::<R>(member, new, patience).await?);
+        state.leases = checksum(&leases);
+
+        // The revision comes last, so that a restored revision never gets users from after the next write.
+        let asked = Time::now::<R>();
+        let read = member.range(RangeRequest { count_only: true, ..RangeRequest::key("health") });
+        let header = within::<R, _>(patience, read).await.map_err(text)?.header.unwrap_or_default();
+        let time = Time::now::<R>();
+        Ok(Self { revision: header.revision, time, delay: time.since(asked), state, leases, users })
+    }
+}
+
+/// Only a snapshot has the hashes of the passwords.
+async fn read_users<R: Runtime>(
+    site: &impl ChangeSite,
+    member: &dyn Connection,
+    patience: Duration,
+) -> Result<Summary, String> {
+    let responses = within::<R, _>(patience, member.snapshot_without_keys()).await.map_err(text)?;
+    let pieces = stream::try_unfold(responses, move |mut responses| async move {
+        let piece = within::<R, _>(patience, responses.message()).await.map_err(text)?;
+        Ok(piece.map(|piece| (piece.blob, responses)))
+    });
+    let scratch = site.scratch()?;
+    site.collect(Box::pin(pieces), &scratch).await?;
+    site.summarize(&scratch).await
+}
+
+/// Leaves out the leases that have ended.
+pub(super) async fn read_leases<R: Runtime>(
+    member: &dyn Connection,
+    ids: BTreeSet<i64>,
+    patience: Duration,
+) -> Result<Leases, String> {
+    let mut leases = Leases::new();
+    for ids in Vec::from_iter(ids).chunks(PARALLEL_CALLS) {
+        let calls = try_join_all(ids.iter().map(|id| member.time_to_live(*id)));
+        let found = within::<R, _>(patience, calls).await.map_err(text)?;
+        leases
+            .extend(found.iter().filter(|it| it.granted_ttl > 0).map(|it| (it.id, it.granted_ttl)));
+    }
+    Ok(leases)
+}

@@ -1,0 +1,222 @@
+//! Gives a range of keys in a running cluster the values of an earlier moment.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use aws_lc_rs::digest::{SHA256, digest};
+use bytes::Bytes;
+use detcd_api::Error;
+use detcd_api::etcdserverpb::{Compare, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest};
+use detcd_machine::Revision;
+use detcd_runtime::Runtime;
+
+use super::Replay;
+use super::connection::{Connection, text, within};
+use super::probe::read_leases;
+
+const PAGE_KEYS: i64 = 128;
+/// The values that are in memory at once. Each such batch needs a pass over the backup.
+const BATCH_BYTES: usize = 128 << 20;
+/// These fit a member's default limits.
+const TXN_KEYS: usize = 128;
+const TXN_BYTES: usize = 1 << 20;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Remedy {
+    Create,
+    Revert,
+    Delete,
+    /// The key's lease has ended, so putting the key back would revive a lock or a registration without its owner.
+    Skip,
+}
+
+/// What a key held at the moment.
+struct Past {
+    place: Revision,
+    hash: [u8; 32],
+    bytes: usize,
+    lease: i64,
+}
+
+struct Step {
+    key: Bytes,
+    past: Option<Past>,
+    /// The key's mod revision in the comparison; 0 if it did not exist.
+    seen: i64,
+}
+
+/// The differences between a moment and the present. Holds their keys, but not their values.
+pub struct Undo {
+    steps: Vec<Step>,
+    skipped: Vec<Step>,
+}
+
+impl Undo {
+    /// Compares the keys with `prefix`, which `range` selects. Changes nothing. `limit` is the time limit of a call.
+    pub async fn plan<R: Runtime>(
+        replay: &Replay<'_>,
+        member: &dyn Connection,
+        (prefix, range): (&[u8], RangeRequest),
+        limit: Duration,
+    ) -> Result<Self, String> {
+        let (moment, mut past) = (replay.route.revision, past_keys(replay, prefix)?);
+        let foreign =
+            || format!("the cluster's history does not include revision {moment} of these backups");
+        let (mut request, mut steps) = (RangeRequest { limit: PAGE_KEYS, ..range }, Vec::new());
+        loop {
+            let page = within::<R, _>(limit, member.range(request.clone())).await.map_err(text)?;
+            if request.revision == 0 {
+                request.revision = page.header.unwrap_or_default().revision;
+            }
+            if request.revision < moment {
+                return Err(foreign());
+            }
+            for now in &page.kvs {
+                let past = past.remove(&now.key);
+                if past
+                    .as_ref()
+                    .is_none_or(|it| (it.hash, it.lease) != (hash(&now.value), now.lease))
+                {
+                    if now.mod_revision <= moment {
+                        return Err(foreign());
+                    }
+                    steps.push(Step {
+                        key: Bytes::copy_from_slice(&now.key),
+                        past,
+                        seen: now.mod_revision,
+                    });
+                }
+            }
+            let Some(last) = page.kvs.last().filter(|_| page.more) else { break };
+            request.key = [&last.key[..], b"\0"].concat().into();
+        }
+        steps.extend(past.into_iter().map(|(key, past)| Step { key, past: Some(past), seen: 0 }));
+        steps.sort_by(|one, other| one.key.cmp(&other.key));
+        let leases = steps.iter().filter_map(Step::lease).collect();
+        let alive = read_leases::<R>(member, leases, limit).await?;
+        let (steps, skipped) =
+            steps.into_iter().partition(|it| it.lease().is_none_or(|id| alive.contains_key(&id)));
+        Ok(Self { steps, skipped })
+    }
+
+    pub fn remedies(&self) -> impl Iterator<Item = (Remedy, &[u8])> {
+        let steps = self.steps.iter().map(|step| match (&step.past, step.seen) {
+            (None, _) => (Remedy::Delete, &step.key[..]),
+            (Some(_), 0) => (Remedy::Create, &step.key[..]),
+            (Some(_), _) => (Remedy::Revert, &step.key[..]),
+        });
+        steps.chain(self.skipped.iter().map(|step| (Remedy::Skip, &step.key[..])))
+    }
+
+    /// The number of keys that [`Self::apply`] changes.
+    pub fn count(&self) -> usize {
+        self.steps.len()
+    }
+
+    /// Stops at the first transaction with a key that has changed since the comparison.
+    pub async fn apply<R: Runtime>(
+        &self,
+        replay: &Replay<'_>,
+        member: &dyn Connection,
+        limit: Duration,
+    ) -> Result<(), String> {
+        let (mut done, mut keys_max) = (0, TXN_KEYS);
+        let stopped = |done, problem: &str| {
+            format!(
+                "stopped after {done} of {} keys: {problem}; run the command again",
+                self.count()
+            )
+        };
+        while done < self.count() {
+            let mut batch = first_steps(&self.steps[done..], usize::MAX, BATCH_BYTES);
+            let values = values(replay, batch).map_err(|problem| stopped(done, &problem))?;
+            while !batch.is_empty() {
+                let steps = first_steps(batch, keys_max, TXN_BYTES);
+                match within::<R, _>(limit, member.txn(transaction(steps, &values))).await {
+                    Ok(answer) if answer.succeeded => {
+                        (done, batch) = (done + steps.len(), &batch[steps.len()..]);
+                    }
+                    Ok(_) => return Err(stopped(done, "a key has changed meanwhile")),
+                    Err(status) if steps.len() > 1 && is_too_large(&status) => {
+                        keys_max = steps.len() / 2
+                    }
+                    Err(status) => return Err(stopped(done, status.message())),
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Step {
+    fn lease(&self) -> Option<i64> {
+        self.past.as_ref().map(|past| past.lease).filter(|id| *id != 0)
+    }
+}
+
+fn is_too_large(status: &tonic::Status) -> bool {
+    match Error::from_status(status) {
+        Some(error) => matches!(error, Error::TooManyOps | Error::RequestTooLarge),
+        None => status.code() == tonic::Code::ResourceExhausted,
+    }
+}
+
+fn hash(value: &[u8]) -> [u8; 32] {
+    digest(&SHA256, value).as_ref().try_into().expect("SHA-256 has 32 bytes")
+}
+
+fn past_keys(replay: &Replay<'_>, prefix: &[u8]) -> Result<BTreeMap<Bytes, Past>, String> {
+    let mut keys = BTreeMap::new();
+    replay.run(&mut |place, row| {
+        match row.value.filter(|_| row.key.starts_with(prefix)) {
+            Some((header, value)) => {
+                let past =
+                    Past { place, hash: hash(value), bytes: value.len(), lease: header.lease };
+                keys.insert(Bytes::copy_from_slice(row.key), past)
+            }
+            None => keys.remove(row.key),
+        };
+        Ok(())
+    })?;
+    Ok(keys)
+}
+
+/// Takes at least one step.
+fn first_steps(steps: &[Step], keys_max: usize, bytes_max: usize) -> &[Step] {
+    let mut bytes = 0;
+    let fitting = steps.iter().take(keys_max).take_while(|step| {
+        bytes += 2 * step.key.len() + step.past.as_ref().map_or(0, |past| past.bytes);
+        bytes <= bytes_max
+    });
+    &steps[..fitting.count().max(1)]
+}
+
+fn values(replay: &Replay<'_>, steps: &[Step]) -> Result<BTreeMap<Revision, Bytes>, String> {
+    let wanted: BTreeMap<_, _> =
+        steps.iter().flat_map(|it| &it.past).map(|it| (it.place, it.hash)).collect();
+    let mut values = BTreeMap::new();
+    replay.run(&mut |place, row| {
+        if let Some((expected, (_, value))) = wanted.get(&place).zip(row.value)
+            && hash(value) == *expected
+        {
+            values.insert(place, Bytes::copy_from_slice(value));
+        }
+        Ok(())
+    })?;
+    if values.len() < wanted.len() {
+        return Err(format!("{} has changed meanwhile", replay.route.backup));
+    }
+    Ok(values)
+}
+
+fn transaction(steps: &[Step], values: &BTreeMap<Revision, Bytes>) -> TxnRequest {
+    let compare = steps.iter().map(|step| Compare::modified_at(step.key.clone(), step.seen));
+    let success = steps.iter().map(|Step { key, past, .. }| match past {
+        Some(Past { place, lease, .. }) => {
+            PutRequest { lease: *lease, ..PutRequest::new(key.clone(), values[place].clone()) }
+                .into()
+        }
+        None => DeleteRangeRequest::key(key.clone()).into(),
+    });
+    TxnRequest { compare: compare.collect(), success: success.collect(), failure: Vec::new() }
+}
