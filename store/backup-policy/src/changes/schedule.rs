@@ -12,7 +12,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Either, select};
 
 use super::recorder::{Progress, Recorder};
-use super::{Chain, ChangeSite, Time};
+use super::{Chain, ChangeSite, FileName, Time};
 use crate::backup::now;
 use crate::job::{RETRY_PAUSE, period_end};
 use crate::{Backup, Job};
@@ -94,8 +94,25 @@ impl<R: Runtime, S: ChangeSite> Shift<'_, R, S> {
     }
 
     async fn resume(&self) -> Result<Option<Recorder>, String> {
-        let Some(chain) = self.newest_chain(&self.backups().await?).await? else { return Ok(None) };
-        let last = *chain.files.last().expect("the chain has a mark");
+        let backups = self.backups().await?;
+        let mut furthest: Option<(Chain, FileName)> = None;
+        for backup in backups.iter().rev() {
+            let chain = Chain::new(backup.clone(), self.site.list_changes(backup).await?);
+            let Some(&last) = chain.files.last() else { continue };
+            let has_taken_over = chain.marks().next().is_some();
+            if furthest.as_ref().is_none_or(|(_, later)| last.revision >= later.revision) {
+                furthest = Some((chain, last));
+            }
+            if has_taken_over {
+                break;
+            }
+        }
+        let Some((chain, last)) = furthest else {
+            if let Some(newest) = backups.last() {
+                self.report_gap(&format!("no changes are stored after {newest}"));
+            }
+            return Ok(None);
+        };
         let content = self.site.read_changes(&chain.backup, last).await?;
         let changes = chain.cut().map_or_else(|| last.decode(&chain.backup, content), Err);
         let changes = changes.inspect_err(|damage| self.report_gap(damage)).ok();
@@ -121,7 +138,14 @@ impl<R: Runtime, S: ChangeSite> Shift<'_, R, S> {
     async fn save_when_due(&self) -> Result<Recorder, String> {
         let backups = self.backups().await?;
         if let Some(newest) = backups.last() {
-            if let Err(problem) = self.limited(Box::pin(self.remove_expired(&backups))).await {
+            // Retention must know which chain grows.
+            let has_resumed = || self.recording.get().is_some() || self.has_ended.load(Relaxed);
+            while self.is_current(newest) && !has_resumed() {
+                R::sleep(POLL).await;
+            }
+            if has_resumed()
+                && let Err(problem) = self.limited(Box::pin(self.remove_expired(&backups))).await
+            {
                 self.site.warn(&problem);
             }
             let count = backups.iter().filter(|it| self.is_current(it)).count();
@@ -162,17 +186,19 @@ impl<R: Runtime, S: ChangeSite> Shift<'_, R, S> {
 
     /// Gives up when the next snapshot is due, because trouble with the changes must not stop the snapshots.
     async fn catches_up(&self, next: &mut Recorder) -> bool {
-        loop {
+        // Without an old chain, the new one takes over in any state.
+        while !self.has_ended.load(Relaxed) {
             if let Err(reason) = next.advance::<R>(self.site, true).await {
                 self.site
                     .warn(&format!("cannot store the changes after {}: {reason}", next.backup));
-                return false;
+                break;
             }
             // A failed write of the mark may still arrive, and a restart would then continue this chain.
             if next.last.is_mark() || !self.is_current(&next.backup) {
-                return next.last.is_mark();
+                break;
             }
         }
+        next.last.is_mark() || self.has_ended.load(Relaxed)
     }
 
     async fn remove_expired(&self, backups: &[Backup]) -> Result<(), String> {
