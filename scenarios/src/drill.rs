@@ -95,6 +95,8 @@ named! {
         Interruptions = "interruptions",
         /// A group without a quorum is cut off from a new cluster.
         Minorities = "minorities",
+        /// A backup job stores the changes of a new cluster, and moments are restored and undone.
+        Moments = "moments",
         /// A disk or a queue of a new cluster becomes full.
         Limits = "limits",
         /// A cluster that was forced or founded again meets its predecessor.
@@ -122,7 +124,7 @@ named! {
 
 impl Drill {
     /// The drills that start a cluster of their own.
-    pub(crate) const IN_LAB: [Self; 26] = [
+    pub(crate) const IN_LAB: [Self; 27] = [
         Self::Backlogs,
         Self::Budgets,
         Self::Bulk,
@@ -140,6 +142,7 @@ impl Drill {
         Self::Limits,
         Self::Lineages,
         Self::Minorities,
+        Self::Moments,
         Self::PartialViews,
         Self::Reconfiguration,
         Self::Splits,

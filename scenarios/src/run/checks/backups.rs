@@ -11,14 +11,16 @@ use detcd_api::etcdserverpb::{RangeRequest, RangeResponse, SnapshotRequest};
 use detcd_backup_policy::{Backup, Job, Retention, Site};
 use detcd_node::grpc::Channel;
 use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, select};
+use futures_util::future::{BoxFuture, join, select};
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use sim::cluster::ClientHost;
 use sim::random::Stream;
 use tonic::Status;
 
+use super::change_site::SimulatedSite;
 use super::findings::{Findings, seconds};
+use super::stored_changes::{self, StoredChanges};
 use crate::dice::Dice;
 use crate::run::cluster::members::Members;
 use crate::run::shared::Shared;
@@ -28,7 +30,7 @@ const CHECKER: &str = "backups";
 const PERIOD: Duration = Duration::from_secs(2);
 const KEEP: usize = 2;
 /// The time limit of a connection attempt and of a read.
-const PATIENCE: Duration = Duration::from_millis(700);
+pub(super) const PATIENCE: Duration = Duration::from_millis(700);
 
 /// Clones share the bucket.
 #[derive(Clone)]
@@ -40,6 +42,8 @@ pub(crate) struct Backups {
     bucket: Shared<BTreeSet<Backup>>,
     /// Decides the faults of the job and its bucket. `None` after the faults.
     dice: Shared<Option<Dice>>,
+    /// A second job on the same machine.
+    changes: StoredChanges,
 }
 
 /// One attempt to save a backup.
@@ -58,11 +62,18 @@ impl Backups {
     ) -> Self {
         let (members, recorder, findings) = (members.clone(), recorder.clone(), findings.clone());
         let (bucket, dice) = Default::default();
-        Self { members, client, recorder, findings, bucket, dice }
+        let site = SimulatedSite::new(&members, client.clone(), stored_changes::PERIOD);
+        let changes =
+            StoredChanges { site, recorder: recorder.clone(), findings: findings.clone() };
+        Self { members, client, recorder, findings, bucket, dice, changes }
     }
 
-    /// Starts the job again and again, until `stop` is raised. Must run on the machine `client`.
+    /// Starts the jobs again and again, until `stop` is raised. Must run on the machine `client`.
     pub(crate) async fn run(self, stop: StopSign) {
+        join(self.save_often(&stop), self.changes.run(&stop)).await;
+    }
+
+    async fn save_often(&self, stop: &StopSign) {
         let source = |name| Dice::new(self.members.world.streams().source(Stream::Fault, name));
         *self.dice.lock() = Some(source("bucket"));
         let mut lifetimes = source("backup job");
@@ -76,6 +87,7 @@ impl Backups {
     pub(crate) async fn save_last(self) {
         let host = self.client.host().clone();
         let checking = async move {
+            self.changes.catch_up().await;
             let newest = self.bucket.lock().last().cloned();
             let is_done = || {
                 let bucket = self.bucket.lock();
@@ -218,6 +230,6 @@ impl Site for Backups {
     }
 }
 
-fn text(status: Status) -> String {
+pub(super) fn text(status: Status) -> String {
     status.message().to_owned()
 }

@@ -10,6 +10,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "backups" => {
             "Each period gets one backup with all earlier writes, and the newest backups are kept."
         }
+        "stored changes" => "Every stored moment can be restored, and every gap is reported.",
         "blocking calls" => "A running member makes its disk calls outside the runtime's threads.",
         "bounded growth" => {
             "An idle member keeps no surplus log entries, watch events, leases or sets of voters."

@@ -37,6 +37,7 @@ mod lone_voter;
 mod long_history;
 mod long_work;
 mod minorities;
+mod moments;
 mod orphans;
 mod partial_views;
 mod peer_calls;
@@ -147,6 +148,7 @@ fn experiments(drill: Drill) -> &'static [Experiment] {
         Drill::Installation => &[installation::EXPERIMENT],
         Drill::Interruptions => &[interruptions::EXPERIMENT],
         Drill::Minorities => &[minorities::EXPERIMENT],
+        Drill::Moments => &[moments::EXPERIMENT],
         Drill::PartialViews => &partial_views::EXPERIMENTS,
         Drill::Limits => &limits::EXPERIMENTS,
         Drill::Lineages => &lineages::EXPERIMENTS,
@@ -186,6 +188,7 @@ pub(crate) fn weight(drill: Drill) -> u64 {
     let extra = match drill {
         Drill::Components => forms,
         Drill::Deadlines | Drill::Installation | Drill::Interruptions | Drill::Splits => 2,
+        Drill::Moments => 1,
         _ => 0,
     };
     (forms + extra) as u64
