@@ -38,6 +38,7 @@ mod lone_voter;
 mod long_history;
 mod long_work;
 mod minorities;
+mod moments;
 mod orphans;
 mod overload;
 mod partial_views;
@@ -149,6 +150,7 @@ fn experiments(drill: Drill) -> &'static [Experiment] {
         Drill::Installation => &[installation::EXPERIMENT],
         Drill::Interruptions => &[interruptions::EXPERIMENT],
         Drill::Minorities => &[minorities::EXPERIMENT],
+        Drill::Moments => &[moments::EXPERIMENT],
         Drill::Overload => &overload::EXPERIMENTS,
         Drill::PartialViews => &partial_views::EXPERIMENTS,
         Drill::Limits => &limits::EXPERIMENTS,
@@ -189,6 +191,7 @@ pub(crate) fn weight(drill: Drill) -> u64 {
     let extra = match drill {
         Drill::Components => forms,
         Drill::Deadlines | Drill::Installation | Drill::Interruptions | Drill::Splits => 2,
+        Drill::Moments => 1,
         _ => 0,
     };
     (forms + extra) as u64
