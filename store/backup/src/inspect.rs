@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 
 use chrono::{SecondsFormat, Utc};
-use detcd_backup_policy::changes::{Catalog, Chain};
+use detcd_backup_policy::changes::{Catalog, Chain, Moment};
 use detcd_ctl::offline::verify::Verdict;
 use futures_util::TryStreamExt as _;
 
@@ -63,8 +63,14 @@ pub(crate) async fn verify(flags: &Verify) -> Result<(), String> {
     }
     let mut catalog = location.catalog(backups.clone()).await?;
     catalog.0.retain(|chain| chain.is_cut || !chain.files.is_empty());
-    catalog.0.drain(..catalog.0.len().saturating_sub(checked));
+    let mut skipped = catalog.0.len().saturating_sub(checked);
+    // An older chain reaches further until the newest one has caught up.
+    if let Ok(latest) = catalog.route(Moment::Latest) {
+        skipped = skipped.min(catalog.0.partition_point(|chain| chain.backup < latest.backup));
+    }
+    catalog.0.drain(..skipped);
     verify_changes(&location, &catalog).await?;
+    catalog.check_dates(Utc::now().into())?;
     // Skip backups that are dated in the future. They would satisfy `--max-age` even after backups have stopped.
     let age = backups.iter().find_map(|backup| backup.age(Utc::now()));
     if flags.max_age.is_some_and(|limit| age.is_none_or(|age| age > limit)) {

@@ -4,6 +4,7 @@ use std::fs;
 use std::pin::pin;
 
 use bytes::Bytes;
+use chrono::Utc;
 use detcd_backup_policy::changes::{FileName, Moment, Route};
 use detcd_ctl::offline::verify::Verdict;
 use futures_util::TryStreamExt as _;
@@ -22,7 +23,11 @@ pub(crate) struct MomentFiles {
 
 impl MomentFiles {
     pub(crate) async fn fetch(location: &Location, moment: Moment) -> Result<Self, String> {
-        let route = location.catalog(location.series().await?).await?.route(moment)?;
+        let catalog = location.catalog(location.series().await?).await?;
+        if moment == Moment::Latest {
+            catalog.check_dates(Utc::now().into())?;
+        }
+        let route = catalog.route(moment)?;
         let backup = route.backup.clone();
         let fetched = location.fetch(&backup).await?;
         if let Verdict::Damaged(damage) = &fetched.verdict {

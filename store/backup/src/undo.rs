@@ -25,12 +25,13 @@ pub(crate) async fn run(flags: &Undo) -> Result<(), String> {
 
     let session = Session::open(&cluster).await.map_err(message)?;
     let undo = changes::Undo::plan::<TokioRuntime>(&replay, &session.client, keys, limit).await?;
-    for (remedy, key) in undo.remedies() {
+    for (remedy, key, is_leased) in undo.remedies() {
         let key = key.escape_ascii();
+        let note = if is_leased { " (its lease is alive: it may be a lock)" } else { "" };
         say(&match remedy {
-            Remedy::Create => format!("create {key}"),
-            Remedy::Revert => format!("revert {key}"),
-            Remedy::Delete => format!("delete {key}"),
+            Remedy::Create => format!("create {key}{note}"),
+            Remedy::Revert => format!("revert {key}{note}"),
+            Remedy::Delete => format!("delete {key}{note}"),
             Remedy::Skip => format!("skip   {key} (its lease has ended)"),
         });
     }
@@ -40,6 +41,11 @@ pub(crate) async fn run(flags: &Undo) -> Result<(), String> {
         return Ok(());
     }
     let keys = if count == 1 { "1 key".to_owned() } else { format!("{count} keys") };
+    if !undo.is_recognised {
+        warn(&format!(
+            "cannot compare revision {revision} with the cluster; check that these are its backups"
+        ));
+    }
     if !flags.yes {
         warn(&format!("type yes to set {keys} back to revision {revision}"));
         if !is_confirmed().await {

@@ -26,6 +26,7 @@ The job leaves a dead member. An undo needs no history in the cluster, and chang
   create /app/deleted
   delete /app/new
   skip   /app/lock (its lease has ended)
+  detcd: cannot compare revision 6 with the cluster; check that these are its backups
   detcd: type yes to set 3 keys back to revision 6
   detcd: nothing was changed
   [1]
@@ -83,6 +84,9 @@ The restored cluster reuses revisions. Neither an undo nor the job mixes the two
   $ etcd backup undo backups --prefix /other --since 12 --yes
   detcd: the cluster's history does not include revision 12 of these backups
   [1]
+  $ etcd backup undo backups --prefix /many/ --since 35 --yes
+  detcd: the cluster's history does not include revision 35 of these backups
+  [1]
   $ job && eventually has_lines 4 job.log && stop job && grep gap job.log
   detcd: gap: the changes end at revision *: the cluster has another history, so it was restored or replaced; a new snapshot follows (glob)
 
@@ -124,4 +128,17 @@ Retention removes the changes with their snapshot.
 
   $ restore --at 102 >/dev/null && serve_copy && ls -d backups/* >old
   $ is_gone() { ! ls -d backups/* | grep -Ff old; }
-  $ job --every 1s --keep 1 && eventually is_gone && stop job copy
+  $ job --every 1s --keep 1 && eventually is_gone && stop job
+
+An undo points out a key that may be a lock.
+
+  $ rm -r backups && etcdctl put a 1 >/dev/null && job && stored 103
+  $ etcdctl put /lock held --lease $(grant 5000) >/dev/null
+  $ etcd backup undo backups --prefix /lock --since 103 --yes
+  delete /lock (its lease is alive: it may be a lock)
+  set 1 key back to revision 103
+
+The job replaces a snapshot that was removed.
+
+  $ rm backups/*.bak && sleep 10 && stored 105 && stop job copy && grep gap job.log
+  detcd: gap: the changes end at revision 105: etcd_*.bak was removed, so its changes are lost; a new snapshot follows (glob)

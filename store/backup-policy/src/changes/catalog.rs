@@ -8,6 +8,8 @@ use crate::Backup;
 
 /// A longer time in which the cluster's state is unknown is a gap.
 const UNKNOWN_MAX: Duration = Duration::from_secs(5);
+/// The job may run on another machine, whose clock differs a little.
+const SKEW_MAX: Duration = Duration::from_secs(60);
 const HINT: &str = "`detcd backup list` shows what can be restored";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,6 +77,18 @@ impl Catalog {
         between.filter(|gap| !gap.is_empty()).collect()
     }
 
+    /// Fails if a chain begins in the future, because it would pass for the latest one.
+    pub fn check_dates(&self, now: Time) -> Result<(), String> {
+        for Chain { backup, files, .. } in &self.0 {
+            if files.first().is_some_and(|first| first.time.since(now) > SKEW_MAX) {
+                return Err(format!(
+                    "{backup} is dated in the future; check the clock, or move that backup away"
+                ));
+            }
+        }
+        Ok(())
+    }
+
     /// Fails unless exactly this moment can be restored.
     pub fn route(&self, moment: Moment) -> Result<Route, String> {
         if self.0.iter().all(|chain| chain.files.is_empty() && !chain.is_cut) {
@@ -137,6 +151,15 @@ impl Catalog {
             return Err(cut);
         }
         let (revision, time) = end(chain).unwrap_or_default();
+        // A history that a restore has ended cannot have grown after its successor.
+        if self
+            .0
+            .iter()
+            .filter_map(|it| it.files.last())
+            .any(|it| it.revision > revision && it.time > time)
+        {
+            return Err(format!("a clock was wrong around {}, so give a time", chain.backup));
+        }
         match later.iter().rfind(|it| it.files.is_empty() && Time::from(it.backup.time) >= time) {
             Some(newer) => Err(format!("{} is newer than the stored changes", newer.backup)),
             None => Ok(route(chain, chain.files.len() - 1, revision)),
@@ -237,6 +260,16 @@ mod tests {
         let rewound = Catalog(vec![old, chain(&[(30, 7, 0)])]);
         assert!(rewound.route(Moment::Revision(7)).unwrap_err().contains("twice"));
         assert_eq!(rewound.route(Moment::Latest).unwrap().revision, 7);
+    }
+
+    #[test]
+    fn a_chain_from_a_fast_clock_is_not_the_latest() {
+        let ahead = chain(&[(900, 5, 0), (901, 6, 900)]);
+        let early = Catalog(vec![chain(&[(10, 7, 0), (11, 8, 10)]), ahead.clone()]);
+        assert!(early.check_dates(Time(12_000)).unwrap_err().contains("future"));
+        let late = Catalog(vec![chain(&[(10, 7, 0), (950, 8, 949)]), ahead]);
+        assert_eq!(late.check_dates(Time(951_000)), Ok(()));
+        assert!(late.route(Moment::Latest).unwrap_err().contains("a clock was wrong"));
     }
 
     #[test]

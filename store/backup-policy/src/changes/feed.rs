@@ -64,23 +64,8 @@ impl Feed {
         witness: &Witness,
         patience: Duration,
     ) -> Result<Self, Setback> {
-        if !witness.key.is_empty() {
-            let read = |revision| {
-                let request = RangeRequest { revision, ..RangeRequest::key(witness.key.clone()) };
-                within::<R, _>(patience, member.range(request))
-            };
-            let found = read(revision).await?.kvs.first().and_then(|it| Witness::of(it).checksum);
-            let mut agrees = found == witness.checksum;
-            if agrees && found.is_none() {
-                // An unrelated cluster lacks the deleted key too, but did not have it before.
-                match read(revision - 1).await {
-                    Err(status) if Error::from_status(&status) == Some(Error::Compacted) => {}
-                    before => agrees = !before?.kvs.is_empty(),
-                }
-            }
-            if !agrees {
-                return Err(Setback::other_history());
-            }
+        if !witness.key.is_empty() && !confirms::<R>(&*member, revision, witness, patience).await? {
+            return Err(Setback::other_history());
         }
         let responses = within::<R, _>(patience, member.watch_all(revision + 1)).await?;
         Ok(Self { member, revision, responses, waiting: Vec::new(), waiting_bytes: 0 })
@@ -120,6 +105,29 @@ impl Feed {
         self.waiting_bytes = later.iter().map(memory).sum();
         std::mem::replace(&mut self.waiting, later)
     }
+}
+
+/// Whether the member's history has the change `witness` at `revision`. The witness must have a key.
+pub(super) async fn confirms<R: Runtime>(
+    member: &dyn Connection,
+    revision: i64,
+    witness: &Witness,
+    patience: Duration,
+) -> Result<bool, Status> {
+    let read = |revision| {
+        let request = RangeRequest { revision, ..RangeRequest::key(witness.key.clone()) };
+        within::<R, _>(patience, member.range(request))
+    };
+    let found = read(revision).await?.kvs.first().and_then(|it| Witness::of(it).checksum);
+    let mut agrees = found == witness.checksum;
+    if agrees && found.is_none() {
+        // An unrelated cluster lacks the deleted key too, but did not have it before.
+        match read(revision - 1).await {
+            Err(status) if Error::from_status(&status) == Some(Error::Compacted) => {}
+            before => agrees = !before?.kvs.is_empty(),
+        }
+    }
+    Ok(agrees)
 }
 
 fn memory(event: &KeyValue) -> usize {

@@ -14,6 +14,8 @@ use super::summary::{Leases, checksum};
 use super::{ChangeSite, Summary, Time};
 
 const PARALLEL_CALLS: usize = 64;
+/// Users that took longer to read may be too old for the time of the probe.
+const USERS_AGE_MAX: Duration = Duration::from_secs(1);
 
 pub(super) struct Probe {
     pub(super) revision: i64,
@@ -26,6 +28,8 @@ pub(super) struct Probe {
     pub(super) leases: Leases,
     /// Present if they differ from the stored ones.
     pub(super) users: Option<Users>,
+    /// Whether the users changed again during a slow download.
+    pub(super) is_outdated: bool,
 }
 
 impl Probe {
@@ -35,6 +39,7 @@ impl Probe {
         (stored, known): (&State, Option<&Leases>),
         patience: Duration,
     ) -> Result<Self, String> {
+        let began = Time::now::<R>();
         // This call is linearizable, so the member's leases are up to date after it.
         let auth = within::<R, _>(patience, member.auth_status()).await.map_err(text)?;
         let (mut state, mut users) = (stored.clone(), None);
@@ -57,12 +62,27 @@ impl Probe {
         leases.extend(read_leases::<R>(member, new, patience).await?);
         state.leases = checksum(&leases);
 
+        let mut is_outdated = false;
+        if users.is_some() && Time::now::<R>().since(began) > USERS_AGE_MAX {
+            let again = within::<R, _>(patience, member.auth_status()).await.map_err(text)?;
+            is_outdated =
+                (again.enabled, again.auth_revision) != (state.auth_enabled, state.auth_revision);
+        }
+
         // The revision comes last, so that a restored revision never gets users from after the next write.
         let asked = Time::now::<R>();
         let read = member.range(RangeRequest { count_only: true, ..RangeRequest::key("health") });
         let header = within::<R, _>(patience, read).await.map_err(text)?.header.unwrap_or_default();
         let time = Time::now::<R>();
-        Ok(Self { revision: header.revision, time, delay: time.since(asked), state, leases, users })
+        Ok(Self {
+            revision: header.revision,
+            time,
+            delay: time.since(asked),
+            state,
+            leases,
+            users,
+            is_outdated,
+        })
     }
 }
 

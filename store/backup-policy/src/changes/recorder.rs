@@ -141,7 +141,7 @@ impl Recorder {
             let received = R::timeout(self.patience, feed.receive()).await;
             received.map_err(|_| "the watch sends no events".to_owned())??;
         }
-        if probe.delay > DELAY_MAX {
+        if probe.delay > DELAY_MAX || probe.is_outdated {
             self.store_keys::<R>(site, &mut feed).await?;
         } else {
             self.mark::<R>(&mut feed, probe, must_mark).await?;

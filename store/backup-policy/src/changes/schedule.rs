@@ -18,6 +18,7 @@ use crate::job::{RETRY_PAUSE, period_end};
 use crate::{Backup, Job};
 
 const POLL: Duration = Duration::from_millis(200);
+const REMOVAL_POLL: Duration = Duration::from_secs(10);
 const RESUME_PAUSE: Duration = Duration::from_secs(1);
 /// A new chain starts anyway if the old one makes no progress for this long.
 const STALL_MAX: Duration = Duration::from_secs(60);
@@ -78,12 +79,11 @@ impl<R: Runtime, S: ChangeSite> Shift<'_, R, S> {
             let backup = recorder.backup.clone();
             self.recording.get_or_init(|| (backup.clone(), recorder.progress.clone()));
             self.site.say(&format!("storing the changes after {backup}"));
-            let reason = loop {
-                let must_mark = self.is_closing.load(Relaxed);
-                if let Err(reason) = recorder.advance::<R>(self.site, must_mark).await {
-                    break reason;
-                }
-            };
+            let reason =
+                select(self.grow(&mut recorder).boxed(), self.await_removal(&backup).boxed())
+                    .await
+                    .factor_first()
+                    .0;
             self.report_gap(&format!(
                 "the changes end at revision {}: {reason}",
                 recorder.last.revision
@@ -91,6 +91,28 @@ impl<R: Runtime, S: ChangeSite> Shift<'_, R, S> {
         }
         self.has_ended.store(true, Relaxed);
         std::future::pending().await
+    }
+
+    /// Returns why the chain cannot be continued.
+    async fn grow(&self, recorder: &mut Recorder) -> String {
+        loop {
+            let must_mark = self.is_closing.load(Relaxed);
+            if let Err(reason) = recorder.advance::<R>(self.site, must_mark).await {
+                return reason;
+            }
+        }
+    }
+
+    /// Another job's retention may remove the snapshot, without which the changes are useless.
+    async fn await_removal(&self, backup: &Backup) -> String {
+        loop {
+            R::sleep(REMOVAL_POLL).await;
+            if let Ok(backups) = self.site.list().await
+                && !backups.contains(backup)
+            {
+                return format!("{backup} was removed, so its changes are lost");
+            }
+        }
     }
 
     async fn resume(&self) -> Result<Option<Recorder>, String> {

@@ -7,11 +7,16 @@ use aws_lc_rs::digest::{SHA256, digest};
 use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::{Compare, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest};
+use detcd_api::mvccpb::KeyValue;
+use detcd_etcd_format::encode_row;
 use detcd_machine::Revision;
 use detcd_runtime::Runtime;
+use prost::Message as _;
 
 use super::Replay;
 use super::connection::{Connection, text, within};
+use super::feed::confirms;
+use super::file::Witness;
 use super::probe::read_leases;
 
 const PAGE_KEYS: i64 = 128;
@@ -33,6 +38,7 @@ pub enum Remedy {
 /// What a key held at the moment.
 struct Past {
     place: Revision,
+    created: i64,
     hash: [u8; 32],
     bytes: usize,
     lease: i64,
@@ -43,12 +49,16 @@ struct Step {
     past: Option<Past>,
     /// The key's mod revision in the comparison; 0 if it did not exist.
     seen: i64,
+    /// Whether the key had a lease in the comparison.
+    is_leased: bool,
 }
 
 /// The differences between a moment and the present. Holds their keys, but not their values.
 pub struct Undo {
     steps: Vec<Step>,
     skipped: Vec<Step>,
+    /// Whether the cluster's history has shown that the backups are its own.
+    pub is_recognised: bool,
 }
 
 impl Undo {
@@ -59,9 +69,9 @@ impl Undo {
         (prefix, range): (&[u8], RangeRequest),
         limit: Duration,
     ) -> Result<Self, String> {
-        let (moment, mut past) = (replay.route.revision, past_keys(replay, prefix)?);
-        let foreign =
-            || format!("the cluster's history does not include revision {moment} of these backups");
+        let moment = replay.route.revision;
+        let (mut past, witness) = past_keys(replay, prefix)?;
+        let is_recognised = recognise::<R>(member, moment, &witness, limit).await?;
         let (mut request, mut steps) = (RangeRequest { limit: PAGE_KEYS, ..range }, Vec::new());
         loop {
             let page = within::<R, _>(limit, member.range(request.clone())).await.map_err(text)?;
@@ -69,43 +79,58 @@ impl Undo {
                 request.revision = page.header.unwrap_or_default().revision;
             }
             if request.revision < moment {
-                return Err(foreign());
+                return Err(foreign(moment));
             }
             for now in &page.kvs {
                 let past = past.remove(&now.key);
+                if now.create_revision <= moment
+                    && past.as_ref().is_none_or(|it| it.created != now.create_revision)
+                {
+                    return Err(foreign(moment));
+                }
                 if past
                     .as_ref()
                     .is_none_or(|it| (it.hash, it.lease) != (hash(&now.value), now.lease))
                 {
                     if now.mod_revision <= moment {
-                        return Err(foreign());
+                        return Err(foreign(moment));
                     }
                     steps.push(Step {
                         key: Bytes::copy_from_slice(&now.key),
                         past,
                         seen: now.mod_revision,
+                        is_leased: now.lease != 0,
                     });
                 }
             }
             let Some(last) = page.kvs.last().filter(|_| page.more) else { break };
             request.key = [&last.key[..], b"\0"].concat().into();
         }
-        steps.extend(past.into_iter().map(|(key, past)| Step { key, past: Some(past), seen: 0 }));
+        steps.extend(past.into_iter().map(|(key, past)| Step {
+            key,
+            past: Some(past),
+            seen: 0,
+            is_leased: false,
+        }));
         steps.sort_by(|one, other| one.key.cmp(&other.key));
         let leases = steps.iter().filter_map(Step::lease).collect();
         let alive = read_leases::<R>(member, leases, limit).await?;
         let (steps, skipped) =
             steps.into_iter().partition(|it| it.lease().is_none_or(|id| alive.contains_key(&id)));
-        Ok(Self { steps, skipped })
+        Ok(Self { steps, skipped, is_recognised })
     }
 
-    pub fn remedies(&self) -> impl Iterator<Item = (Remedy, &[u8])> {
-        let steps = self.steps.iter().map(|step| match (&step.past, step.seen) {
-            (None, _) => (Remedy::Delete, &step.key[..]),
-            (Some(_), 0) => (Remedy::Create, &step.key[..]),
-            (Some(_), _) => (Remedy::Revert, &step.key[..]),
+    /// The flag marks a change to a key of a live lease, which may take or revive a client's lock.
+    pub fn remedies(&self) -> impl Iterator<Item = (Remedy, &[u8], bool)> {
+        let steps = self.steps.iter().map(|step| {
+            let remedy = match (&step.past, step.seen) {
+                (None, _) => Remedy::Delete,
+                (Some(_), 0) => Remedy::Create,
+                (Some(_), _) => Remedy::Revert,
+            };
+            (remedy, &step.key[..], step.is_leased || step.lease().is_some())
         });
-        steps.chain(self.skipped.iter().map(|step| (Remedy::Skip, &step.key[..])))
+        steps.chain(self.skipped.iter().map(|step| (Remedy::Skip, &step.key[..], false)))
     }
 
     /// The number of keys that [`Self::apply`] changes.
@@ -154,6 +179,33 @@ impl Step {
     }
 }
 
+fn foreign(moment: i64) -> String {
+    format!("the cluster's history does not include revision {moment} of these backups")
+}
+
+/// Fails if the cluster has another history. Returns `false` if that cannot be told.
+async fn recognise<R: Runtime>(
+    member: &dyn Connection,
+    moment: i64,
+    witness: &Witness,
+    limit: Duration,
+) -> Result<bool, String> {
+    if witness.key.is_empty() {
+        return Ok(false);
+    }
+    match confirms::<R>(member, moment, witness, limit).await {
+        Ok(true) => Ok(true),
+        Ok(false) => Err(foreign(moment)),
+        // The witness may lie outside the keys that the user can read.
+        Err(status) if status.code() == tonic::Code::PermissionDenied => Ok(false),
+        Err(status) => match Error::from_status(&status) {
+            Some(Error::Compacted) => Ok(false),
+            Some(Error::FutureRev) => Err(foreign(moment)),
+            _ => Err(text(status)),
+        },
+    }
+}
+
 fn is_too_large(status: &tonic::Status) -> bool {
     match Error::from_status(status) {
         Some(error) => matches!(error, Error::TooManyOps | Error::RequestTooLarge),
@@ -165,20 +217,31 @@ fn hash(value: &[u8]) -> [u8; 32] {
     digest(&SHA256, value).as_ref().try_into().expect("SHA-256 has 32 bytes")
 }
 
-fn past_keys(replay: &Replay<'_>, prefix: &[u8]) -> Result<BTreeMap<Bytes, Past>, String> {
-    let mut keys = BTreeMap::new();
+fn past_keys(
+    replay: &Replay<'_>,
+    prefix: &[u8],
+) -> Result<(BTreeMap<Bytes, Past>, Witness), String> {
+    let (mut keys, mut last_row) = (BTreeMap::new(), Vec::<u8>::new());
     replay.run(&mut |place, row| {
         match row.value.filter(|_| row.key.starts_with(prefix)) {
             Some((header, value)) => {
-                let past =
-                    Past { place, hash: hash(value), bytes: value.len(), lease: header.lease };
+                let past = Past {
+                    place,
+                    created: header.create_revision,
+                    hash: hash(value),
+                    bytes: value.len(),
+                    lease: header.lease,
+                };
                 keys.insert(Bytes::copy_from_slice(row.key), past)
             }
             None => keys.remove(row.key),
         };
+        last_row.clear();
+        encode_row(row, &mut last_row);
         Ok(())
     })?;
-    Ok(keys)
+    let last = KeyValue::decode(Bytes::from(last_row)).map_err(|error| error.to_string())?;
+    Ok((keys, Witness::of(&last)))
 }
 
 /// Takes at least one step.
