@@ -236,10 +236,8 @@ impl Account {
         else {
             return pending().await;
         };
-        let holds_too_much = || {
-            responses.used() > DRAINED_BYTES
-                && !(responses.has_spare_room() && results.has_spare_room())
-        };
+        let is_short = |share: &Share| share.used() > DRAINED_BYTES && !share.has_spare_room();
+        let holds_too_much = || is_short(responses) || responses.used() > 0 && is_short(results);
         loop {
             budget.pressure.notified().await;
             if holds_too_much() {

@@ -69,20 +69,20 @@ impl<R: Runtime> State<R> {
     pub async fn charge_rows(&self, txn: Txn, account: &Account) -> Result<Charge, ReadError> {
         let (_range, mut charge) = (account.begin_range().await, account.result());
         self.charge_keys(&txn, &mut charge).await?;
-        // Several ranges may return the same rows.
-        let mut parts = Vec::new();
-        for range in ranges(&txn).into_iter().skip(1) {
-            parts.push(Txn { success: vec![TxnOp::Range(range.clone())], ..Txn::default() });
+        // Several ranges may return the same rows, so each range counts by itself.
+        let needed = |txn| self.with_machine(|machine| machine.rows_needed(&Command::Txn(txn)));
+        let mut others = needed(txn.clone());
+        for range in ranges(&txn) {
+            let own = needed(Txn { success: vec![TxnOp::Range(range.clone())], ..Txn::default() });
+            others.retain(|revision| own.binary_search(revision).is_err());
+            self.load(&own, account, &mut charge, drop).await?;
         }
-        parts.push(txn);
-        for part in parts {
-            let needed = self.with_machine(|machine| machine.rows_needed(&Command::Txn(part)));
-            self.load(&needed, account, &mut charge, drop).await?;
-        }
+        self.load(&others, account, &mut charge, drop).await?;
         Ok(charge)
     }
 
-    /// Charges for the keys that the ranges return, even those that need no rows.
+    /// Charges for the keys that the ranges return, even those that need no rows. The current count is cheap, and
+    /// a range at an older revision is charged for its rows.
     async fn charge_keys(&self, txn: &Txn, charge: &mut Charge) -> Result<(), ReadError> {
         for range in ranges(txn) {
             let current = Range { count_only: true, revision: 0, ..range.clone() };
