@@ -175,8 +175,10 @@ async fn f3_the_wal_is_in_wal_dir_and_a_wrong_wal_dir_prevents_startup() {
 #[tokio::test(flavor = "multi_thread")]
 async fn k9_force_new_cluster_keeps_the_data_in_a_single_member_cluster() {
     let mut cluster = Cluster::start(BINARY.as_ref(), 3);
-    load::leader::<Typed>(&cluster).await;
+    let leader = load::leader::<Typed>(&cluster).await.client_port;
     let mut client = connected(&cluster.members[0]).await;
+    // Otherwise the other two could commit the put before the survivor has written it.
+    cluster.members[1..].iter().find(|it| it.client_port != leader).unwrap().kill();
     let revision = client.put("k", "v").await.unwrap();
     cluster.members.iter().for_each(Member::kill);
     cluster.members.truncate(1);

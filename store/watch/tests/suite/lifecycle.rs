@@ -357,6 +357,7 @@ async fn stopped_history_ends_the_streams_that_need_it() {
     world.history.stop();
     let mut client = world.connect();
     client.create(from(2, key("a")));
+    assert!(client.next().await.created);
     assert_eq!(client.end().await.message(), "etcdserver: server stopped");
 }
 

@@ -177,13 +177,17 @@ async fn flood_of_writes(lab: Lab) -> Checked {
     const AHEAD_MAX: i64 = 2 * 1400;
     let (polite, careless) = (lab.ready().await?, [lab.connect(1).await?, lab.connect(1).await?]);
     let first = put(&polite, "polite", 0).await?;
-    lab.stall(1, "wal", Duration::from_millis(300), REACTION);
+    let (begin, sync) = (lab.now(), Duration::from_millis(80));
+    lab.stall(1, "wal", sync, REACTION);
     let late = async {
-        wait(250).await;
+        wait(70).await;
         put(&polite, "polite", 0).await
     };
     let flood = try_join_all((0..WRITES).map(|at| put(&careless[at % 2], "flood", 0)));
     let ahead = tokio::try_join!(biased; flood, late)?.1 - first;
     require(ahead <= AHEAD_MAX, || format!("a polite write waits for {ahead} writes of a flood"))?;
+    // The flood needs four rounds of turns, with a few syncs each.
+    let took = lab.now() - begin;
+    require(took < 16 * sync, || format!("a flood takes {took:?}"))?;
     lab.expect_free_budget().await
 }
