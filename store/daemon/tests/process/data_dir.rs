@@ -178,7 +178,8 @@ async fn k9_force_new_cluster_keeps_the_data_in_a_single_member_cluster() {
     let leader = load::leader::<Typed>(&cluster).await.client_port;
     let mut client = connected(&cluster.members[0]).await;
     // Otherwise the other two could commit the put before the survivor has written it.
-    cluster.members[1..].iter().find(|it| it.client_port != leader).unwrap().kill();
+    let follower = if cluster.members[1].client_port == leader { 2 } else { 1 };
+    cluster.members.remove(follower).kill();
     let revision = client.put("k", "v").await.unwrap();
     cluster.members.iter().for_each(Member::kill);
     cluster.members.truncate(1);
