@@ -59,7 +59,7 @@ pub struct FileName {
 }
 
 impl FileName {
-    /// Returns `None` unless `text` is exactly such a name, so that unrelated files are never removed.
+    /// Returns `None` unless `text` is the name of a change file, so that unrelated files are never removed.
     pub fn parse(text: &str) -> Option<Self> {
         let mut parts = text.strip_suffix(SUFFIX)?.split('_');
         let mut next = |radix| {

@@ -59,7 +59,7 @@ pub(super) struct Recorder {
 }
 
 impl Recorder {
-    /// Starts the chain of a snapshot that was requested at `time`.
+    /// Starts recording the changes after a snapshot. The job requested that snapshot at `time`.
     pub(super) fn begin(backup: Backup, time: Time, summary: Summary) -> Self {
         let Summary { revision, state, leases, .. } = summary;
         let first = FileName { time, revision, ..FileName::default() };

@@ -20,9 +20,9 @@ use super::file::Witness;
 use super::probe::read_leases;
 
 const PAGE_KEYS: i64 = 128;
-/// The values that are in memory at once. Each such batch needs a pass over the backup.
+/// The maximum size of the old values in memory. Each batch needs a pass over the backup.
 const BATCH_BYTES: usize = 128 << 20;
-/// These fit a member's default limits.
+/// A transaction of this size fits a member's default limits.
 const TXN_KEYS: usize = 128;
 const TXN_BYTES: usize = 1 << 20;
 

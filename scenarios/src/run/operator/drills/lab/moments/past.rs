@@ -1,4 +1,4 @@
-//! Remembers every state of the cluster, and judges restores by them.
+//! Records every state of the cluster, and compares each restore with the recorded state.
 
 use std::collections::BTreeMap;
 
