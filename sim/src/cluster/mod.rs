@@ -75,7 +75,11 @@ impl ClusterConfig {
 impl Default for ClusterConfig {
     fn default() -> Self {
         // Clients ping often to notice a lost connection soon, so members must accept frequent pings.
-        let member = Config { grpc_keepalive_min_time: client::PING_DISTANCE, ..Config::default() };
+        let member = Config {
+            grpc_keepalive_min_time: client::PING_DISTANCE,
+            self_repair: false,
+            ..Config::default()
+        };
         Self {
             members: 3,
             member,

@@ -58,6 +58,8 @@ pub struct Config {
     pub force_new_cluster: bool,
     /// `--strict-reconfig-check`: whether the leader refuses membership changes that endanger the quorum.
     pub strict_reconfig_check: bool,
+    /// `--self-repair`: whether the member replaces lost or damaged data from other members, and supplies theirs.
+    pub self_repair: bool,
     pub max_learners: usize,
     /// `--heartbeat-interval`, in milliseconds.
     pub heartbeat_interval_ms: u64,
@@ -178,6 +180,7 @@ impl Default for Config {
             discovery: Discovery::default(),
             force_new_cluster: false,
             strict_reconfig_check: true,
+            self_repair: true,
             max_learners: 1,
             heartbeat_interval_ms: 100,
             election_timeout_ms: 1000,

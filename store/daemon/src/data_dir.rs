@@ -13,7 +13,7 @@ use std::{fs, io};
 use detcd_node::config::Config;
 use detcd_node::runtime::tokio::{DirectoryDisk, SplitDisk, TokioRuntime};
 use detcd_node::runtime::{Disk, Runtime as _};
-use detcd_node::{storage, wal};
+use detcd_node::{repair, storage, wal};
 use tokio::time::Instant;
 
 use crate::settings::Settings;
@@ -123,6 +123,7 @@ impl DataDir {
         let names = disk.list()?;
         let has_log = names.iter().any(|name| wal::is_segment(name));
         let has_database = names.iter().any(|name| name == storage::STATE_FILE);
+        let is_rejoining = names.iter().any(|name| repair::Marker::parse(name).is_some());
         let member = self.member();
         let problem = match &self.wal {
             Some(wal) if has_log_files(&member) => format!(
@@ -131,7 +132,7 @@ impl DataDir {
                 member.display(),
                 wal.display()
             ),
-            _ if has_log || !has_database => return Ok(()),
+            _ if has_log || !has_database || is_rejoining => return Ok(()),
             Some(wal) => format!("its log is not in {}: correct --wal-dir", wal.display()),
             None => "its log is missing: if the member was started with --wal-dir, set it again"
                 .to_owned(),

@@ -29,7 +29,8 @@ mod traces;
 
 use std::ffi::c_int;
 use std::io::{self, Write as _};
-use std::process::ExitCode;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Command, ExitCode};
 use std::sync::Arc;
 
 use detcd_daemon as daemon;
@@ -57,6 +58,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 enum Reason {
     Signal(c_int),
     Removed,
+    /// A new process replaces the damaged data.
+    Repair,
 }
 
 fn main() -> ExitCode {
@@ -92,12 +95,28 @@ fn main() -> ExitCode {
     match live(*settings, log) {
         Ok(Reason::Signal(signal)) => signals::end_by(signal),
         Ok(Reason::Removed) => ExitCode::SUCCESS,
+        Ok(Reason::Repair) => {
+            let error = restart();
+            tracing::error!(target: log_format::FATAL, "cannot restart: {error}; start the member again");
+            ExitCode::FAILURE
+        }
         Err(problem) => {
             for line in problem.lines() {
                 tracing::error!(target: log_format::FATAL, "{line}");
             }
             ExitCode::FAILURE
         }
+    }
+}
+
+/// Runs the program anew with the same process id, so that a repair needs no supervisor. Returns only on failure.
+fn restart() -> io::Error {
+    let mut arguments = std::env::args_os();
+    match std::env::current_exe() {
+        Ok(program) => {
+            Command::new(program).arg0(arguments.next().unwrap_or_default()).args(arguments).exec()
+        }
+        Err(error) => error,
     }
 }
 
@@ -157,6 +176,10 @@ async fn run(settings: Settings, log: Log, mut signal: EndSignal) -> Result<Reas
         }
         never = reloads.serve(&node, &settings) => never,
         ending = node.ended() => match ending {
+            Ending::Failed(reason) if node.wants_repair().await => {
+                tracing::error!(reason, "restarting to repair the member");
+                Reason::Repair
+            }
             Ending::Failed(reason) => return Err(format!("the member cannot go on: {reason}")),
             Ending::Removed => {
                 tracing::warn!(

@@ -15,6 +15,7 @@ pub use detcd_etcd_format as etcd_format;
 pub use detcd_lease as lease;
 pub use detcd_membership::{bootstrap, reconfigure};
 pub use detcd_raft::{self as raft, observer};
+pub use detcd_repair as repair;
 pub use detcd_replica::{self as replica, peer};
 pub use detcd_runtime::{self as runtime, stop, tasks};
 pub use detcd_server as api;

@@ -59,6 +59,7 @@ pub use self::leader_of::{leader_of, leads};
 pub use self::peer_meter::{PeerMeter, PeerMeters};
 pub use self::proposal::{Proposal, Reply};
 pub use self::read_index::quorum_silence;
+pub use self::send_snapshot::snapshot_chunks;
 pub use self::ticks::pace_ticks;
 pub use self::unavailable::Unavailable;
 

@@ -194,6 +194,16 @@ impl<R: Runtime> Peers<R> {
         node: &MemberNode,
         purpose: Purpose,
     ) -> io::Result<PeerClient<Channel>> {
+        Ok(self.client_on(self.channel(id, node, purpose).await?))
+    }
+
+    /// The connection that [`Self::client`] uses.
+    pub async fn channel(
+        &self,
+        id: u64,
+        node: &MemberNode,
+        purpose: Purpose,
+    ) -> io::Result<Channel> {
         let slot = {
             let mut slots = self.inner.slots.lock().expect("no panic happens under the lock");
             slots.entry((id, purpose)).or_default().clone()
@@ -211,7 +221,7 @@ impl<R: Runtime> Peers<R> {
                 R::spawn(attempt).await.map_err(|error| io::Error::other(error.to_string()))??
             }
         };
-        Ok(self.client_on(channel))
+        Ok(channel)
     }
 
     /// Returns a client on a connection of its own. Each address must accept the connection within `accept_timeout`.

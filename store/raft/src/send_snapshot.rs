@@ -60,7 +60,7 @@ impl<R: Runtime> Link<R> {
 }
 
 /// Streams a snapshot as chunks, each with its offset and checksum. The first chunk also carries `header`.
-fn snapshot_chunks<R: Runtime>(
+pub fn snapshot_chunks<R: Runtime>(
     header: peer::SnapshotHeader,
     reader: SnapshotReader<R>,
     bytes_per_second: u64,

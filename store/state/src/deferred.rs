@@ -26,7 +26,7 @@ pub struct Deferred {
 }
 
 pub(super) struct Source<R: Runtime> {
-    pub(super) rows: Frozen<R>,
+    pub(super) rows: Arc<Frozen<R>>,
     pub(super) revisions: Vec<Revision>,
     pub(super) account: Account,
     pub(super) part_bytes: usize,
@@ -37,7 +37,7 @@ impl Deferred {
         let (lens, (sender, parts)) = (Arc::new(lens), mpsc::channel(1));
         let deferred = Self { lens: Arc::clone(&lens), parts };
         drop(R::spawn(async move {
-            R::select2(sender.closed(), Arc::new(source).send(&lens, &sender)).await;
+            R::select2(sender.closed(), source.send(&lens, &sender)).await;
         }));
         deferred
     }
@@ -54,7 +54,7 @@ impl Deferred {
 }
 
 impl<R: Runtime> Source<R> {
-    async fn send(self: Arc<Self>, lens: &[usize], sender: &mpsc::Sender<Part>) -> Option<()> {
+    async fn send(&self, lens: &[usize], sender: &mpsc::Sender<Part>) -> Option<()> {
         let mut end = 0;
         while end < lens.len() {
             let (start, mut bytes) = (end, 0);
@@ -63,9 +63,8 @@ impl<R: Runtime> Source<R> {
             }
             let slot = R::timeout(PART_TIME_MAX, sender.reserve()).await.ok()?.ok()?;
             let _turn = self.account.stream_turn(bytes).await;
-            let (charge, source) = (self.account.response(bytes), Arc::clone(&self));
-            let rows =
-                R::blocking(move || source.rows.pack::<Protobuf>(&source.revisions[start..end]));
+            let charge = self.account.response(bytes);
+            let rows = self.rows.read::<Protobuf>(&self.revisions[start..end]);
             slot.send((KeyValues::Packed(rows.await.ok()??), charge));
         }
         Some(())

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};
 
-use detcd_machine::{Machine, MemberAttributes};
+use detcd_machine::{Machine, MemberAttributes, MetaKey};
 
 /// The lineage is replicated as the name of this member id, which no member has. Releases that know no lineage apply
 /// that command and pass it on in snapshots, so they can stay in the cluster.
@@ -22,6 +22,9 @@ const EMPTY_SOURCE: u64 = 0;
 pub struct Lineage(Vec<u64>);
 
 impl Lineage {
+    /// The metadata in which the database has the lineage.
+    pub const KEY: MetaKey = MetaKey::Member(HOLDER);
+
     /// The lineage of a cluster that begins with existing data and has had no leader yet.
     pub fn from_source(fingerprint: u64) -> Self {
         Self(vec![fingerprint.max(EMPTY_SOURCE + 1)])

@@ -234,8 +234,10 @@ impl<R: Runtime> State<R> {
                 // These rows wait for a commit, so they are in memory anyway.
                 range.charge.set(listed + rows.memory_bytes());
                 let (account, part_bytes) = (account.clone(), self.sizes().chunk_bytes);
-                range.deferred =
-                    Some(Deferred::start(Source { rows, revisions, account, part_bytes }, lens));
+                range.deferred = Some(Deferred::start(
+                    Source { rows: rows.into(), revisions, account, part_bytes },
+                    lens,
+                ));
             }
         }
         Ok(Some(range))

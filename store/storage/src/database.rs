@@ -129,12 +129,13 @@ impl Database {
         })
     }
 
-    /// After [`Error::Full`], the commit can be repeated.
+    /// After [`Error::Full`] or a repair, the commit can be repeated.
     pub(super) fn commit(&self, delta: &Delta, last_applied: &LastApplied) -> Result<(), Error> {
         self.write(|Writer { appender, root, .. }| {
             let (fallback, removals) = (appender.fallback(), delta.removals());
-            appender.history.remove(&removals)?;
-            let record = self.prepare(appender, root, delta, last_applied).map_err(|error| {
+            let removed = appender.history.remove(&removals);
+            let prepared = removed.and_then(|()| self.prepare(appender, root, delta, last_applied));
+            let record = prepared.map_err(|error| {
                 *appender = fallback;
                 // A failed sync may also have damaged the end of the previous commit.
                 if matches!(error, Error::Io { operation: SYNC, .. }) {
@@ -254,16 +255,23 @@ impl Database {
         })
     }
 
-    /// Checks that a restart could read the manifest.
+    /// Checks that a restart could read the manifest. A storage that repairs itself writes a damaged one anew.
     pub(super) fn verify_root(&self) -> Result<(), Error> {
+        let open = |manifest: &Manifest| {
+            let stored = Manifest::open(&*self.disk)?.filter(|stored| stored.len == manifest.len);
+            stored.ok_or_else(|| damaged(STATE_FILE, "the header differs from its last write"))
+        };
         let stored = self.write(|writer| match &writer.root {
-            Root::Manifest(manifest) => Manifest::open(&*self.disk)?
-                .filter(|stored| stored.len == manifest.len)
-                .map(Some)
-                .ok_or_else(|| damaged(STATE_FILE, "the header differs from its last write")),
+            Root::Manifest(manifest) => Ok(Some(open(manifest))),
             Root::Redb(_) => Ok(None),
         })?;
-        stored.map_or(Ok(()), |manifest| manifest.records().map(drop))
+        match stored.map_or(Ok(()), |manifest| manifest?.records().map(drop)) {
+            Err(error @ Error::Damaged { .. }) if self.registry.source.get().is_some() => {
+                tracing::warn!(%error, "writing the damaged manifest anew");
+                self.rewrite_root(Format::Segments).map_err(|_| error)
+            }
+            verified => verified,
+        }
     }
 
     pub(super) fn remove_unused(&self) -> Result<(), Error> {

@@ -67,7 +67,7 @@ impl<R: Runtime> Storage<R> {
     pub(super) async fn free_space(&self, effort: Effort, turn: &Turn) -> Result<(), Error> {
         // These segments need no copy, and make room for the copies.
         self.pass(Effort::EmptySegments, turn).await?;
-        self.pass(effort, turn).await
+        self.shared.repairing(|| self.pass(effort, turn)).await
     }
 
     async fn pass(&self, effort: Effort, turn: &Turn) -> Result<(), Error> {

@@ -3,6 +3,8 @@
 use std::io;
 use std::sync::Arc;
 
+use super::history::Damage;
+
 pub(super) const SYNC: &str = "sync";
 pub(super) const SYNC_DIRECTORY: &str = "sync the directory";
 
@@ -66,6 +68,13 @@ pub enum Error {
 impl Error {
     pub(super) fn is_fatal(&self) -> bool {
         matches!(self, Self::Io { .. } | Self::Database { .. } | Self::Damaged { .. })
+            && self.repairable().is_none()
+    }
+
+    /// The damage after whose repair the failed step can be repeated.
+    pub(super) fn repairable(&self) -> Option<&Damage> {
+        let Self::Io { source, .. } = self else { return None };
+        source.get_ref()?.downcast_ref()
     }
 
     /// Converts a disk-full error to [`Self::Full`], which is not fatal. Use this only for data that no commit

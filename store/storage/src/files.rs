@@ -2,12 +2,13 @@
 
 use std::io::ErrorKind;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use detcd_runtime::{Disk, File};
 use tokio::sync::Notify;
 
 use super::error::{Error, SYNC, SYNC_DIRECTORY, damaged, io_error};
+use super::repair::RowSource;
 
 /// The root of the database: the manifest in format 2, and the redb file in format 1. With one name for both, a rename
 /// changes the format atomically, and an earlier release cannot mistake a directory of format 2 for an empty one.
@@ -65,6 +66,8 @@ pub(super) struct Registry {
     unused: Mutex<Vec<String>>,
     /// Wakes the task that frees space.
     pub(super) wake: Notify,
+    /// Without a source, damage in any file is fatal.
+    pub(super) source: OnceLock<Box<dyn RowSource>>,
 }
 
 impl Registry {
@@ -93,6 +96,10 @@ pub(super) struct Claim {
 }
 
 impl Claim {
+    pub(super) fn is_repairable(&self) -> bool {
+        self.registry.as_ref().is_some_and(|it| it.source.get().is_some())
+    }
+
     /// Durably replaces [`STATE_FILE`] with this file.
     pub(super) fn publish(mut self, disk: &dyn Disk) -> Result<(), Error> {
         disk.rename(&self.name, STATE_FILE).map_err(io_error(&self.name, "rename the file"))?;

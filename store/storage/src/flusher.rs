@@ -119,6 +119,10 @@ impl<R: Runtime> Flusher<R> {
                 Err(Error::Full { .. })
                     if begin.elapsed() < FULL_DISK_PATIENCE
                         && self.shared.check_running().is_ok() => {}
+                Err(error) if error.repairable().is_some() => {
+                    self.shared.repair(error).await?;
+                    continue;
+                }
                 result => break result?,
             }
             self.shared.bases.clear();

@@ -161,8 +161,11 @@ impl<R: Runtime> Storage<R> {
         if self.read_cheaply(&missing, epoch, &mut found) {
             return Ok(found);
         }
-        let storage = self.clone();
-        let mut rest = R::blocking(move || storage.read_all(missing, epoch)).await?;
+        let read = || {
+            let (storage, missing) = (self.clone(), missing.clone());
+            R::blocking(move || storage.read_all(missing, epoch))
+        };
+        let mut rest = self.shared.repairing(read).await?;
         found.append(&mut rest);
         Ok(found)
     }

@@ -33,6 +33,7 @@
 //! After a failed write or sync, the content of the disk is unknown. The first such error is reported by
 //! [`Storage::failed`]. Nothing is retried, every later call returns [`Error::Failed`], and the member must stop.
 //! Only a write to a segment or the manifest that finds no space is repeated, because it changes no committed byte.
+//! A damaged block is fatal too, unless a [`RowSource`] supplies its rows (`repair`).
 
 mod build;
 mod cache;
@@ -56,6 +57,7 @@ mod packed;
 mod pinned;
 mod queue;
 mod receive;
+mod repair;
 mod restore;
 mod rewrite;
 mod root;
@@ -79,12 +81,14 @@ pub use self::build::StateBuilder;
 pub use self::error::{Error, SnapshotError};
 pub use self::files::{STATE_FILE, owns};
 pub use self::handle::Storage;
+pub use self::history::RowCopy;
 pub use self::install::SnapshotWriter;
 pub use self::last_applied::{Identity, LastApplied, Position};
 pub use self::manifest::MANIFEST_MAGIC;
 pub use self::open::Recovered;
 pub use self::packed::{Encoding, Packed};
 pub use self::pinned::{ChunkSize, Collect, Extent, Pinned};
+pub use self::repair::{Answer, RowSource};
 pub use self::restore::Replay;
 pub use self::root::Format;
 pub use self::snapshot::SnapshotReader;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use detcd_telemetry::meter::{gauge, histogram, meter};
-use prometheus::{Histogram, IntGauge};
+use detcd_telemetry::meter::{counter, gauge, histogram, meter};
+use prometheus::{Histogram, IntCounter, IntGauge};
 
 meter! {
     pub struct StorageMeter {
@@ -22,6 +22,10 @@ meter! {
         defragmenting: IntGauge = gauge(
             "etcd_disk_defrag_inflight",
             "Whether the database is being defragmented.",
+        ),
+        repaired_blocks: IntCounter = counter(
+            "detcd_repaired_blocks_total",
+            "Damaged blocks that were fetched from other members.",
         ),
         snapshot_builds: Histogram = histogram(
             "etcd_debugging_snap_save_total_duration_seconds",

@@ -43,7 +43,7 @@ pub struct Pinned<R: Runtime, C: Collect> {
 type Reading<R, C> = <R as AsyncRuntime>::JoinHandle<Result<Chunk<C>, Error>>;
 
 /// The progress of one scan over all rows.
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 struct Pass {
     next: Revision,
     read: Extent,
@@ -117,7 +117,13 @@ impl<R: Runtime, C: Collect> Pinned<R, C> {
     fn read(&self, pass: Pass, size: ChunkSize) -> Reading<R, C> {
         let (shared, history, bounds) =
             (Arc::clone(&self.shared), Arc::clone(&self.history), self.bounds);
-        R::spawn(R::blocking(move || shared.guard(|| pass.advance(&history, bounds, size))))
+        R::spawn(async move {
+            let read = || {
+                let (shared, history) = (Arc::clone(&shared), Arc::clone(&history));
+                R::blocking(move || shared.guard(|| pass.advance(&history, bounds, size)))
+            };
+            shared.repairing(read).await
+        })
     }
 }
 

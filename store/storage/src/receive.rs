@@ -122,7 +122,9 @@ impl Reception {
             rows.ok_or(SnapshotError::Frame { kind: frame.kind, offset: frame.offset })?;
         rows.sync(&*database.disk)?;
         let applied = kept.apply(&mut rows.history, from);
-        if let Err(Error::Snapshot(_)) = applied {
+        if let Err(error) = &applied
+            && (matches!(error, Error::Snapshot(_)) || error.repairable().is_some())
+        {
             tracing::info!("the stored rows differ from the leader's; requesting a whole snapshot");
             self.bases.lock().is_state_unfit = true;
         }

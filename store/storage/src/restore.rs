@@ -25,6 +25,10 @@ impl<R: Runtime> Storage<R> {
     /// Rebuilds the machine from the metadata and the sorted keys. One thread merges the next keys while another adds
     /// the previous ones to the index.
     pub async fn restore(&self) -> Result<Machine, Error> {
+        self.shared.repairing(|| self.try_restore()).await
+    }
+
+    async fn try_restore(&self) -> Result<Machine, Error> {
         let beginning = self.work(|shared| {
             let database = shared.database()?;
             let view = database.view();

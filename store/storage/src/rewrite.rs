@@ -39,7 +39,10 @@ pub(super) fn choose(
         let may_wait = is_last && !is_requested && layout.totals.removed < limits.slack();
         // Each start would have to read all of an unsealed segment.
         let lacks_keys = !is_last && !layout.is_sealed();
-        (is_wasteful && !may_wait) || lacks_keys || (is_thorough && layout.totals.removed > 0)
+        (is_wasteful && !may_wait)
+            || lacks_keys
+            || history.segments[*at].is_patched()
+            || (is_thorough && layout.totals.removed > 0)
     };
     let mut due = (layouts.partition_point(|it| it.last < from)..layouts.len()).filter(is_due);
     if effort == Effort::EmptySegments {

@@ -22,7 +22,7 @@ impl<R: Runtime> Storage<R> {
         rows_max: usize,
         bytes_max: usize,
     ) -> Result<Vec<(Revision, Row)>, Error> {
-        self.work(move |shared| {
+        self.work_repairing(move |shared| {
             let (mut rows, size) = (Vec::new(), ChunkSize { rows: rows_max, bytes: bytes_max });
             visit(shared, from..to, size, &mut |revision, row, staged| {
                 rows.push((revision, staged.map_or_else(|| row.to_row(), Row::clone)));
@@ -42,12 +42,20 @@ impl<R: Runtime> Storage<R> {
         mut target: T,
         take: fn(&mut T, Revision, RowRef<'_>),
     ) -> Result<(T, Option<Revision>), Error> {
-        self.work(move |shared| {
-            let size = ChunkSize::of(&shared.options.sizes);
-            let next = visit(shared, from..to, size, &mut |at, row, _| take(&mut target, at, row))?;
-            Ok((target, next))
-        })
-        .await
+        let folding = self.work(move |shared| {
+            let (size, mut reached) = (ChunkSize::of(&shared.options.sizes), from);
+            let next = visit(shared, from..to, size, &mut |at, row, _| {
+                take(&mut target, at, row);
+                reached = after(at);
+            });
+            Ok((target, reached, shared.note(next)))
+        });
+        match folding.await? {
+            (target, _, Ok(next)) => Ok((target, next)),
+            (target, reached, Err(error)) => {
+                self.shared.repair(error).await.map(|()| (target, Some(reached)))
+            }
+        }
     }
 }
 

@@ -27,6 +27,8 @@ pub(super) struct Progress {
     pub(super) sequence: u64,
     pub(super) last_applied: Option<LastApplied>,
     pub(super) failed: Option<Arc<str>>,
+    /// Whether damaged data has caused the failure.
+    pub(super) is_damaged: bool,
     /// Whether the storage has stopped, so that no further change will become durable.
     pub(super) stopped: bool,
 }
@@ -42,6 +44,8 @@ pub(super) struct Shared<R: Runtime> {
     pub(super) turn: Arc<tokio::sync::Mutex<()>>,
     /// Held while segments are rewritten.
     pub(super) copying: Arc<tokio::sync::Mutex<()>>,
+    /// Held while blocks are fetched from other members.
+    pub(super) fetching: tokio::sync::Mutex<()>,
     pub(super) registry: Arc<Registry>,
     pub(super) bases: Bases,
     progress: Receiver<R, Progress>,
@@ -106,6 +110,7 @@ impl<R: Runtime> Shared<R> {
             wake: Notify::new(),
             turn: Arc::default(),
             copying: Arc::default(),
+            fetching: tokio::sync::Mutex::default(),
             progress,
         }
     }
@@ -163,6 +168,7 @@ impl<R: Runtime> Shared<R> {
         let state = self.state();
         let first = state.progress.send_if_modified(|progress| {
             let first = progress.failed.is_none();
+            progress.is_damaged |= first && matches!(error, Error::Damaged { .. });
             progress.failed.get_or_insert(Arc::clone(&reason));
             first
         });

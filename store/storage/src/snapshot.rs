@@ -73,11 +73,20 @@ impl<R: Runtime> SnapshotReader<R> {
     pub async fn next_chunk(&mut self, bytes_max: usize) -> Result<Option<Bytes>, Error> {
         let mut source = self.source.take().ok_or(Error::Interrupted)?;
         let bytes_max = bytes_max.min(self.shared.options.sizes.chunk_bytes).max(1);
-        let shared = Arc::clone(&self.shared);
-        let reading = move || shared.guard(|| Ok((source.chunk(&shared, bytes_max)?, source)));
-        let (chunk, source) = R::blocking(reading).await?;
-        self.source = Some(source);
-        Ok(chunk)
+        loop {
+            let shared = Arc::clone(&self.shared);
+            let chunk;
+            (chunk, source) =
+                R::blocking(move || (shared.guard(|| source.chunk(&shared, bytes_max)), source))
+                    .await;
+            match chunk {
+                Ok(chunk) => {
+                    self.source = Some(source);
+                    return Ok(chunk);
+                }
+                Err(error) => self.shared.repair(error).await?,
+            }
+        }
     }
 }
 
@@ -89,22 +98,33 @@ impl Source {
     ) -> Result<Option<Bytes>, Error> {
         let cluster_id = shared.identity.cluster_id;
         let mut encoder = self.encoder.take().unwrap_or_else(|| self.begin(cluster_id));
+        let encoded = self.encode(&mut encoder, ChunkSize::of(&shared.options.sizes), bytes);
+        let encoder = self.encoder.insert(encoder);
+        encoded.map(|()| encoder.chunk(bytes))
+    }
+
+    /// After an error, the next call continues at the failed block.
+    fn encode(
+        &mut self,
+        encoder: &mut Encoder,
+        size: ChunkSize,
+        bytes: usize,
+    ) -> Result<(), Error> {
         if let Some(from) = self.next.filter(|_| encoder.len() < bytes) {
             self.next = match self.base.filter(|base| from <= *base) {
                 // A list is short but takes time to read, so it ends the chunk.
                 Some(base) => {
-                    let size = ChunkSize::of(&shared.options.sizes);
                     let kept = KeptRows::list(&self.view.history, from, base, size)?;
                     encoder.put(snapshot_format::KEPT, &[], &kept.encode());
                     Some(after(kept.last))
                 }
-                None => self.fill(&mut encoder, from, bytes)?,
+                None => self.fill(encoder, from, bytes)?,
             };
             if self.next.is_none() {
                 encoder.end();
             }
         }
-        Ok(self.encoder.insert(encoder).chunk(bytes))
+        Ok(())
     }
 
     fn begin(&self, cluster_id: u64) -> Encoder {
@@ -119,7 +139,7 @@ impl Source {
 
     /// Encodes rows until `bytes` bytes are available. Returns the position of the next row.
     fn fill(
-        &self,
+        &mut self,
         encoder: &mut Encoder,
         from: Revision,
         bytes: usize,
@@ -136,6 +156,7 @@ impl Source {
                     ControlFlow::<()>::Continue(())
                 })?;
             }
+            self.next = Some(after(block.summary.last));
             Ok(if encoder.len() < bytes {
                 ControlFlow::Continue(())
             } else {

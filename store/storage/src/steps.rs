@@ -32,6 +32,14 @@ impl<R: Runtime> Storage<R> {
         revisions: &[Revision],
         account: &Account,
     ) -> Result<Option<BTreeMap<Revision, Row>>, Error> {
+        self.shared.repairing(|| self.try_fetch_step(revisions, account)).await
+    }
+
+    async fn try_fetch_step(
+        &self,
+        revisions: &[Revision],
+        account: &Account,
+    ) -> Result<Option<BTreeMap<Revision, Row>>, Error> {
         self.shared.check()?;
         let sizes = self.options().sizes;
         let revisions = &revisions[..revisions.len().min(sizes.chunk_rows)];
@@ -101,6 +109,18 @@ impl<R: Runtime> Storage<R> {
 impl<R: Runtime> Frozen<R> {
     pub fn memory_bytes(&self) -> usize {
         self.in_memory.values().map(|row| row_size(row.into())).sum()
+    }
+
+    /// Like [`Self::pack`], on a thread that may block. Repairs damaged blocks.
+    pub async fn read<E: Encoding>(
+        self: &Arc<Self>,
+        revisions: &[Revision],
+    ) -> Result<Option<Packed>, Error> {
+        let read = || {
+            let (rows, revisions) = (Arc::clone(self), revisions.to_vec());
+            R::blocking(move || rows.pack::<E>(&revisions))
+        };
+        self.shared.repairing(read).await
     }
 
     /// Encodes the key-values at the distinct `revisions`, in the same order. Blocks the thread.

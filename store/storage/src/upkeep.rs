@@ -55,7 +55,7 @@ impl<R: Runtime> Storage<R> {
                         .unwrap_or_else(|| Scrub::begin(database, random))
                         .step(database, chunk_bytes)
                 };
-                scrub = self.work(move |shared| step(&*shared.database()?)).await?;
+                scrub = self.work_repairing(move |shared| step(&*shared.database()?)).await?;
                 let pause = match scrub {
                     Some(_) => interval / SCRUB_STEPS_PER_INTERVAL,
                     None => interval * BETWEEN_SCRUBS,

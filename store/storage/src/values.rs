@@ -96,8 +96,9 @@ impl<R: Runtime> Storage<R> {
         let wanted = &sorted_apart::<R>(revisions, account).await;
         let chunk_rows = self.options().sizes.chunk_rows;
         let read = |span: Range<usize>| async move {
-            let revisions = wanted[span.clone()].iter().map(|(at, _)| *at).collect();
-            self.pack_step::<E>(revisions, account).await.map(|part| (span, part))
+            let revisions = || wanted[span.clone()].iter().map(|(at, _)| *at).collect();
+            let part = self.shared.repairing(|| self.pack_step::<E>(revisions(), account)).await;
+            part.map(|part| (span, part))
         };
         let mut chunks = (0..wanted.len())
             .step_by(chunk_rows)

@@ -55,6 +55,10 @@ impl Meta {
         self.stored = self.stored + size(value) - size(old.as_deref());
     }
 
+    pub(super) fn get(&self, key: &MetaKey) -> Option<Bytes> {
+        self.values.get(key).cloned()
+    }
+
     pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = (&MetaKey, &Bytes)> {
         self.values.iter()
     }

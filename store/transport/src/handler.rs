@@ -65,6 +65,14 @@ impl Handler {
         }))
     }
 
+    /// Passes the requests for the gRPC service `name` to `other`.
+    pub fn with_service(self, name: &'static str, other: Self) -> Self {
+        Self(Arc::new(move |request| {
+            let is_other = request.uri().path().split('/').nth(1) == Some(name);
+            if is_other { other.answer(request) } else { self.answer(request) }
+        }))
+    }
+
     pub(super) fn answer(&self, request: http::Request<Incoming>) -> Answering {
         (self.0)(request)
     }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use detcd_runtime::{Disk, Runtime};
@@ -36,6 +37,7 @@ struct Handle<R: Runtime> {
     shared: Arc<Shared<R>>,
     options: Options,
     meter: LogMeter,
+    is_damaged: AtomicBool,
     /// The writing task. `None` after [`Log::stop`] has waited for its end.
     task: Mutex<Option<R::JoinHandle<()>>>,
 }
@@ -97,7 +99,13 @@ impl<R: Runtime> Log<R> {
         let (state, recovered, writer) = R::blocking(move || open_blocking(&opening)).await?;
         let shared = Arc::new(Shared::new(state));
         let task = R::spawn(group_commit::run(shared.clone(), writer, setting));
-        let handle = Handle { shared, options, meter, task: Mutex::new(Some(task)) };
+        let handle = Handle {
+            shared,
+            options,
+            meter,
+            is_damaged: false.into(),
+            task: Mutex::new(Some(task)),
+        };
         Ok((Self { handle: Arc::new(handle) }, recovered))
     }
 
@@ -234,7 +242,17 @@ impl<R: Runtime> Log<R> {
             state.check_open()?;
             Plan::new(&state, range, bytes_max)?
         };
-        if plan.is_cached() { plan.fetch() } else { R::blocking(move || plan.fetch()).await }
+        let read =
+            if plan.is_cached() { plan.fetch() } else { R::blocking(move || plan.fetch()).await };
+        if let Err(Error::Corrupt { .. }) = read {
+            self.handle.is_damaged.store(true, Ordering::Relaxed);
+        }
+        read
+    }
+
+    /// Whether a read has found a damaged entry.
+    pub fn is_damaged(&self) -> bool {
+        self.handle.is_damaged.load(Ordering::Relaxed)
     }
 
     /// The position of the last entry. If all entries were purged, the position of the last purged one.

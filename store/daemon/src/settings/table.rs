@@ -295,6 +295,7 @@ pub(super) static FLAGS: &[Flag] = &[
         field!(strict_reconfig_check),
         "Refuse membership changes that endanger the quorum.",
     ),
+    Flag("self-repair", field!(self_repair), "Replace lost or damaged data from other members."),
     Flag("pre-vote", fixed("true", "every election begins with a pre-vote"), ""),
     Flag(
         "auto-compaction-retention",

@@ -26,6 +26,12 @@ pub(super) async fn join<R: Runtime>(
         let confirmed = replies.iter().flatten().find(|reply| reply.confirmed);
         let one_of_two = replies.iter().flatten().find(|reply| is_one_of_two(reply));
         if let Some(reply) = confirmed.or(one_of_two) {
+            if config.self_repair
+                && reply.confirmed
+                && let Some(member) = former_self::<R>(config, reply, dialer.network()).await
+            {
+                return Err(BootstrapError::AlreadyBootstrapped { member });
+            }
             let found = find::<R>(flags, reply, dialer.network()).await;
             // Only the leader's reply is certain to be current, so only that one can refuse this member.
             if reply.confirmed || found.is_ok() {
@@ -44,6 +50,22 @@ pub(super) async fn join<R: Runtime>(
         }
         R::sleep(RETRY_INTERVAL).await;
     }
+}
+
+/// The started member with this member's name and peer URLs. The other members may have changed since it joined.
+async fn former_self<R: Runtime>(
+    config: &Config,
+    reply: &peer::DescribeReply,
+    network: &dyn Network,
+) -> Option<u64> {
+    let flags = config.cluster().ok()?;
+    let own = [&flags.members.get(&flags.local)?.peer_urls[..]];
+    for member in reply.members.iter().filter(|member| member.name == config.name) {
+        if same_urls::find_same::<R>(network, &member.peer_urls, &own).await.is_ok() {
+            return Some(member.id);
+        }
+    }
+    None
 }
 
 /// Whether the replying member is one of two voters, of which the other has never started.

@@ -3,10 +3,10 @@
 //! A member with data keeps the identity in its data, whatever its flags say. A member without data bootstraps a
 //! cluster with the other members in `--initial-cluster` (the founders), or joins an existing cluster.
 //!
-//! A voter that has lost its disk must not start again under its old id. It no longer knows how it voted and which
+//! A voter that has lost its disk must not start with an empty log. It no longer knows how it voted and which
 //! entries it acknowledged, so it could help to undo a decision of a quorum. Therefore a founder first asks the other
 //! members. It may start if a quorum is founding the cluster too, or if the leader confirms that this member has never
-//! started. A member that has lost its disk must be removed and added again, which gives it a new id.
+//! started. A member that has lost its disk needs a copy of the leader's state (`detcd-repair`), or a new id.
 //!
 //! The cluster may have grown beyond its founders. So a founder also listens for calls from members that it does not
 //! know, and does not found a cluster after such a call.
@@ -29,6 +29,9 @@ pub use self::ask::describe_as;
 pub use self::discovery::discover;
 pub use self::new_cluster::confirm_new;
 pub use self::new_cluster::{confirm_new_unless_called, listening_time};
+
+pub const NO_QUORUM_ADVICE: &str = "start the other members that have data. If a majority has lost its data, \
+    restore a backup, or start one intact member with --force-new-cluster";
 
 /// Delay between two attempts to ask the other members.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);

@@ -9,8 +9,9 @@ use detcd_config::{Config, InitialCluster};
 use detcd_runtime::Runtime;
 use detcd_tls::Dialer;
 use futures_util::future::join_all;
+use openraft_rt::Instant;
 
-use super::{BootstrapError, RETRY_INTERVAL, ask, others, patience};
+use super::{BootstrapError, NO_QUORUM_ADVICE, RETRY_INTERVAL, ask, others, patience};
 
 /// How long a founder listens for former peers. They call about once per heartbeat interval, and begin two
 /// intervals after the last message. A founder that `is_alone` waits for that
@@ -45,6 +46,7 @@ pub async fn confirm_new_unless_called<R: Runtime>(
     // stays true even if its sender becomes unreachable.
     let mut proof = None;
     let mut logged = None;
+    let (begin, mut has_advised) = (R::Instant::now(), false);
     loop {
         let asking =
             others.iter().map(|urls| ask::describe::<R>(dialer, urls, &request, patience(config)));
@@ -85,6 +87,14 @@ pub async fn confirm_new_unless_called<R: Runtime>(
             );
         }
         proof = replies.into_iter().find(|reply| reply.cluster_id == flags.id && reply.established);
+        if proof.is_some()
+            && begin.elapsed() > config.request_timeout()
+            && !std::mem::replace(&mut has_advised, true)
+        {
+            tracing::warn!(
+                "this member has no data, and its cluster has no leader; {NO_QUORUM_ADVICE}"
+            );
+        }
         R::sleep(RETRY_INTERVAL).await;
     }
 }

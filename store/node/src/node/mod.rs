@@ -11,6 +11,7 @@ use std::time::Duration;
 use detcd_membership::bootstrap::BootstrapError;
 use detcd_raft::observer::Observer;
 use detcd_raft::{Raft, codec};
+use detcd_repair::{self as repair, Marker, Stage};
 use detcd_replica::Replica;
 use detcd_replica::peer::Callers;
 use detcd_runtime::stop::Stop;
@@ -170,7 +171,7 @@ impl<R: Runtime> Node<R> {
             R::sleep(REMOVED_GRACE).await;
         };
         let failed: BoxFuture<'_, String> = Box::pin(async {
-            let failure = Box::pin(failure(&self.raft, &self.log, &self.storage));
+            let failure = Box::pin(self.failure_or_divergence());
             let first = R::select2(failure, Box::pin(self.callers.former_peer())).await;
             match first {
                 Select2::First(reason) => reason,
@@ -185,6 +186,30 @@ impl<R: Runtime> Node<R> {
             Select2::First(reason) => Ending::Failed(reason),
             Select2::Second(()) => Ending::Removed,
         }
+    }
+
+    /// Whether a new process would try to repair the failure that [`Self::ended`] has reported.
+    pub async fn wants_repair(&self) -> bool {
+        Marker::read::<R>(&self.reloader.disk).await.is_ok_and(|marker| marker.is_some())
+    }
+
+    async fn failure_or_divergence(&self) -> String {
+        let failure = Box::pin(failure(&self.raft, &self.log, &self.storage));
+        if !self.replica.config().self_repair {
+            return failure.await;
+        }
+        let (reason, stage) =
+            match R::select2(failure, Box::pin(repair::outvoted(&self.replica))).await {
+                Select2::First(reason) if self.storage.is_damaged() || self.log.is_damaged() => {
+                    (reason, Stage::Suspected)
+                }
+                Select2::First(reason) => return reason,
+                Select2::Second(()) => {
+                    ("its data differs from that of the majority".to_owned(), Stage::Condemned)
+                }
+            };
+        repair::request(&self.replica, &self.reloader.disk, stage).await;
+        reason
     }
 
     /// Stops the member. A leader first transfers its leadership, because ending many connections at once can keep

@@ -50,6 +50,14 @@ pub(super) enum Verdict {
     Damaged(Vec<u64>),
 }
 
+/// The members that differ from a majority.
+pub(super) fn outvoted(own: u64, local: &HashAnswer, peers: &[PeerHash]) -> Vec<u64> {
+    match compaction(own, local, peers) {
+        Verdict::Damaged(ids) if ids != [ANYONE] => ids,
+        _ => Vec::new(),
+    }
+}
+
 /// Compares the hashes of one compaction on all members.
 pub(super) fn compaction(leader: u64, local: &HashAnswer, peers: &[PeerHash]) -> Verdict {
     let mut by_hash = BTreeMap::from([(local.hash.hash, vec![leader])]);

@@ -41,6 +41,21 @@ impl<R: Runtime> Checker<R> {
         ))
     }
 
+    /// Whether a majority of the members agrees on data that differs from this member's.
+    pub async fn is_outvoted(&self) -> bool {
+        let Ok(newest) = self.replica.hash_at(0).await else { return false };
+        let compactions =
+            self.replica.state().with_machine(|it| it.compaction_hashes().collect::<Vec<_>>());
+        let id = self.replica.member_id();
+        for hash in [newest.hash].into_iter().chain(compactions) {
+            let peers = peer_hashes(&self.replica, hash.span.revision).await;
+            if compare::outvoted(id, &HashAnswer { hash, ..newest }, &peers).contains(&id) {
+                return true;
+            }
+        }
+        false
+    }
+
     /// Compares hashes at the current revision every `interval` while this member is the leader.
     pub async fn check_regularly(&self, interval: Duration) {
         loop {
@@ -58,7 +73,14 @@ impl<R: Runtime> Checker<R> {
             return;
         }
         let Ok(after) = self.replica.hash_at(0).await else { return };
-        if let Some(id) = compare::damaged(self.replica.member_id(), (&before, &after), &peers) {
+        let own = self.replica.member_id();
+        if let Some(mut id) = compare::damaged(own, (&before, &after), &peers) {
+            // etcd blames a follower even if only the leader differs. A repair needs the right member.
+            if self.replica.config().self_repair
+                && compare::outvoted(own, &before, &peers).contains(&own)
+            {
+                id = own;
+            }
             self.alarm(id, before.hash.span.revision).await;
         }
     }

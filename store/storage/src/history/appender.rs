@@ -179,6 +179,7 @@ impl Appender {
         let layout = &mut last_of(&mut self.history).layout;
         let end = offset(layout.file_bytes(), len);
         layout.blocks.push(Place { first: summary.first, end, live: summary.all_rows() });
+        layout.fingerprints.push(summary.fingerprint);
         layout.last = summary.last;
         let totals = &mut layout.totals;
         totals.rows += summary.rows as u64;
@@ -203,6 +204,7 @@ impl Appender {
             self.unwritten.extend(page);
         }
         segment.layout.blocks.shrink_to_fit();
+        segment.layout.fingerprints.shrink_to_fit();
         self.is_open = false;
         self.write()?;
         self.sync_segment()

@@ -10,7 +10,7 @@ use detcd_machine::{Revision, RowRef, ValueHeader};
 use crate::wire::{Input, Output, append_crc, strip_crc};
 
 /// A set of a block's rows has one bit for each row.
-pub(super) const ROWS_MAX: usize = u32::BITS as usize;
+pub(crate) const ROWS_MAX: usize = u32::BITS as usize;
 /// One byte of LZ4 stands for at most this many bytes.
 const EXPANSION_MAX: usize = 255;
 const SAMPLE_BYTES: usize = 64 << 10;
@@ -69,6 +69,14 @@ pub(crate) fn stored_bytes(row: RowRef<'_>) -> u64 {
     Head::of(Revision::default(), row).stored_bytes()
 }
 
+/// The fingerprint of a set of rows is the XOR of this hash of their revisions. The manifest stores fingerprints, so
+/// the hash must never change.
+pub(super) fn fingerprint(revision: Revision) -> u32 {
+    const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
+    let spread = (revision.main as u64 ^ (revision.sub as u64).rotate_left(40)).wrapping_mul(ODD);
+    ((spread ^ spread >> 29).wrapping_mul(ODD) >> 32) as u32
+}
+
 /// The revisions, the number and the stored size of a block's rows.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Summary {
@@ -76,6 +84,7 @@ pub(crate) struct Summary {
     pub(crate) last: Revision,
     pub(crate) rows: usize,
     pub(crate) stored: u64,
+    pub(super) fingerprint: u32,
 }
 
 impl Summary {
@@ -85,6 +94,7 @@ impl Summary {
         }
         self.last = head.revision;
         self.rows += 1;
+        self.fingerprint ^= fingerprint(head.revision);
         self.stored += head.stored_bytes();
     }
 
@@ -199,6 +209,15 @@ impl<'a> Block<'a> {
     /// Whether readers see all rows.
     pub(crate) fn is_whole(&self) -> bool {
         self.live == self.summary.all_rows()
+    }
+
+    /// Moves the rows to the positions in `slots`, which has one bit for each row.
+    pub(super) fn spread(&mut self, slots: u32) {
+        let filler = Head { revision: self.summary.first, key: &[], header: None, value_len: 0 };
+        for slot in (0..ROWS_MAX).filter(|slot| slots >> slot & 1 == 0) {
+            self.heads.insert(slot, filler);
+        }
+        self.live = slots;
     }
 
     /// Hides the rows whose revisions are not wanted.

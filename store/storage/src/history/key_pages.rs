@@ -64,7 +64,7 @@ impl Segment {
 
     pub(crate) fn verify_key_pages(&self) -> Result<(), Error> {
         let mut page = Vec::new();
-        (0..self.layout.key_pages.len()).try_for_each(|at| self.read_page(at, &mut page))
+        (0..self.usable_key_pages()).try_for_each(|at| self.read_page(at, &mut page))
     }
 
     fn page_start(&self, number: usize) -> Vec<u8> {
@@ -78,11 +78,12 @@ impl Segment {
         let ends = &self.layout.key_pages;
         let start = number.checked_sub(1).map_or(self.layout.blocks_end(), |before| ends[before]);
         page.resize((ends[number] - start) as usize, 0);
-        self.file.read(start.into(), page)?;
+        self.file.read(start.into(), page).map_err(|error| self.damaged_keys(error))?;
         if strip_crc(page).is_some_and(|page| page.starts_with(&self.page_start(number))) {
             return Ok(());
         }
-        Err(self.file.damaged(&format!("the page of keys at byte {start} is invalid")))
+        let reason = format!("the page of keys at byte {start} is invalid");
+        Err(self.damaged_keys(self.file.damaged(&reason)))
     }
 }
 
@@ -93,7 +94,8 @@ pub(super) struct KeyCursor {
     pub(super) header: Option<ValueHeader>,
     segment: Arc<Segment>,
     origin: Revision,
-    /// The pages of a segment that is not sealed.
+    stored_pages: usize,
+    /// The pages of a segment without usable stored pages.
     sorted: std::vec::IntoIter<Vec<u8>>,
     next_page: usize,
     /// The current page without its checksum.
@@ -105,11 +107,23 @@ pub(super) struct KeyCursor {
 impl KeyCursor {
     /// The cursor begins before the first row.
     pub(super) fn new(segment: Arc<Segment>, page_bytes: usize) -> Result<Self, Error> {
-        let sorted =
-            if segment.layout.is_sealed() { Vec::new() } else { segment.sort_keys(page_bytes)? };
+        let stored_pages = segment.usable_key_pages();
+        let sorted = if stored_pages > 0 { Vec::new() } else { segment.sort_keys(page_bytes)? };
         let (sorted, origin) = (sorted.into_iter(), segment.layout.blocks[0].first);
         let (key, revision, header, next_page, page, offset, rows) = Default::default();
-        Ok(Self { key, revision, header, segment, origin, sorted, next_page, page, offset, rows })
+        Ok(Self {
+            key,
+            revision,
+            header,
+            segment,
+            origin,
+            stored_pages,
+            sorted,
+            next_page,
+            page,
+            offset,
+            rows,
+        })
     }
 
     /// Moves to the next row, and returns the number of bytes that its key shares with the previous row's key. `None` at
@@ -134,7 +148,7 @@ impl KeyCursor {
     fn turn_page(&mut self) -> Result<bool, Error> {
         if let Some(page) = self.sorted.next() {
             self.page = page;
-        } else if self.next_page < self.segment.layout.key_pages.len() {
+        } else if self.next_page < self.stored_pages {
             self.segment.read_page(self.next_page, &mut self.page)?;
         } else {
             return Ok(false);

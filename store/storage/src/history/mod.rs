@@ -8,6 +8,8 @@
 
 mod appender;
 mod block;
+mod copies;
+mod damage;
 mod key_merge;
 mod key_pages;
 mod read;
@@ -19,6 +21,8 @@ use detcd_machine::Revision;
 
 pub(crate) use self::appender::{Appender, Limits};
 pub(crate) use self::block::{Block, stored_bytes};
+pub use self::copies::RowCopy;
+pub(crate) use self::damage::Damage;
 pub(crate) use self::key_merge::KeyMerge;
 pub(crate) use self::segment::{Layout, Place, Segment, Totals};
 use crate::error::Error;

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use detcd_machine::{Revision, RowRef};
 use detcd_runtime::Disk;
 
-use super::block::Block;
+use super::block::{Block, fingerprint};
+use super::damage::Patches;
 use crate::error::{Error, damaged};
 use crate::files::{Claim, NamedFile, Registry, STATE_FILE, segment_name};
 
@@ -21,13 +22,16 @@ pub(crate) struct Segment {
     pub(crate) id: u64,
     pub(crate) layout: Layout,
     pub(super) file: NamedFile,
-    _claim: Arc<Claim>,
+    pub(super) patches: Arc<Patches>,
+    pub(super) claim: Arc<Claim>,
 }
 
 /// The facts that the manifest stores about a segment.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Layout {
     pub(crate) blocks: Vec<Place>,
+    /// The [`fingerprint`] of each block's live rows. Meaningless for a block whose record had none.
+    pub(crate) fingerprints: Vec<u32>,
     /// The end offset of each page of sorted keys. Empty until the segment is sealed.
     pub(crate) key_pages: Vec<u32>,
     /// The revision of the last row, even if that row is removed.
@@ -94,7 +98,13 @@ impl Segment {
         let id = registry.new_id();
         let claim = registry.claim(segment_name(id));
         let file = NamedFile::create(disk, &claim.name)?;
-        Ok(Self { id, layout: Layout::default(), file, _claim: Arc::new(claim) })
+        Ok(Self {
+            id,
+            layout: Layout::default(),
+            file,
+            patches: Arc::default(),
+            claim: Arc::new(claim),
+        })
     }
 
     pub(crate) fn open(
@@ -113,7 +123,13 @@ impl Segment {
         if file.len()? < layout.file_bytes() {
             return Err(file.damaged("the file is too short"));
         }
-        Ok(Self { id, layout, file, _claim: Arc::new(registry.claim(segment_name(id))) })
+        Ok(Self {
+            id,
+            layout,
+            file,
+            patches: Arc::default(),
+            claim: Arc::new(registry.claim(segment_name(id))),
+        })
     }
 
     /// Cuts off the bytes that no commit covers.
@@ -141,9 +157,18 @@ impl Segment {
                 last = next;
             }
             buffer.resize((places[last].end - start) as usize, 0);
-            self.file.read(start.into(), &mut buffer)?;
+            let mut failure = self.file.read(start.into(), &mut buffer).err();
+            let is_read = failure.is_none();
             for at in first..=last {
-                let block = self.decode(at, &buffer[self.span(at, start)])?;
+                let patch;
+                let stored = is_read.then(|| self.decode(at, &buffer[self.span(at, start)]));
+                let block = match stored.flatten() {
+                    Some(block) => block,
+                    None => {
+                        patch = self.patch_or_damage(at, &mut failure)?;
+                        patch.block(places[at].live)
+                    }
+                };
                 if take(at, block)?.is_break() {
                     return Ok(ControlFlow::Break(()));
                 }
@@ -185,7 +210,7 @@ impl Segment {
         let span = Some(self.span(at, 0)).filter(|it| it.len() <= CACHED_BYTES_MAX as usize)?;
         buffer.resize(span.len(), 0);
         self.file.read_cached(span.start as u64, buffer).then_some(())?;
-        self.decode(at, buffer).ok().filter(|it| it.summary.stored <= CACHED_BYTES_MAX.into())
+        self.decode(at, buffer).filter(|it| it.summary.stored <= CACHED_BYTES_MAX.into())
     }
 
     /// Passes the live rows of one of this segment's blocks to `take`.
@@ -205,11 +230,15 @@ impl Segment {
             totals.stored -= stored;
             totals.removed += stored;
             totals.garbage += (block.bytes.len() as u64 * stored).div_ceil(block.summary.stored);
-            cleared.push((at, block.live));
+            let gone = block.heads().fold(0, |all, (_, head)| all ^ fingerprint(head.revision));
+            cleared.push((at, block.live, gone));
             Ok(ControlFlow::Continue(()))
         })?;
         self.layout.totals = totals;
-        cleared.into_iter().for_each(|(at, rows)| self.layout.blocks[at].live &= !rows);
+        for (at, rows, gone) in cleared {
+            self.layout.blocks[at].live &= !rows;
+            self.layout.fingerprints[at] ^= gone;
+        }
         Ok(())
     }
 
@@ -228,19 +257,16 @@ impl Segment {
     }
 
     /// The bytes of a block, counted from the offset `origin`.
-    fn span(&self, at: usize, origin: u32) -> Range<usize> {
+    pub(super) fn span(&self, at: usize, origin: u32) -> Range<usize> {
         (self.layout.start_of(at) - origin) as usize..(self.layout.blocks[at].end - origin) as usize
     }
 
-    fn decode<'a>(&self, at: usize, bytes: &'a [u8]) -> Result<Block<'a>, Error> {
+    pub(super) fn decode<'a>(&self, at: usize, bytes: &'a [u8]) -> Option<Block<'a>> {
         let place = self.layout.blocks[at];
         // A misdirected write can leave a valid block in the wrong place.
         let is_due = |it: &Block<'_>| it.summary.first == place.first && place.live & !it.live == 0;
-        let Some(mut block) = Block::decode(bytes).filter(is_due) else {
-            let offset = self.layout.start_of(at);
-            return Err(self.file.damaged(&format!("the block at byte {offset} is invalid")));
-        };
+        let mut block = Block::decode(bytes).filter(is_due)?;
         block.live = place.live;
-        Ok(block)
+        Some(block)
     }
 }

@@ -19,6 +19,7 @@ const SET_META: u64 = 3;
 const REMOVE_META: u64 = 4;
 const SET_SEGMENT: u64 = 5;
 const REMOVE_SEGMENT: u64 = 6;
+const FINGERPRINTS: u64 = 7;
 
 pub(crate) fn of_state(view: &View) -> Vec<u8> {
     let mut out = of_segments(&History::default(), &view.history);
@@ -35,7 +36,7 @@ pub(crate) fn of_state(view: &View) -> Vec<u8> {
 
 /// A generous estimate of the length of [`of_state`].
 pub(crate) fn estimate(view: &View) -> u64 {
-    let layout = |it: &Layout| (64 + 12 * it.blocks.len() + 4 * it.key_pages.len()) as u64;
+    let layout = |it: &Layout| (64 + 18 * it.blocks.len() + 4 * it.key_pages.len()) as u64;
     let membership = view.last_applied.as_ref().map_or(0, |it| it.membership.len());
     view.history.sum(layout) + view.meta.stored + membership as u64
 }
@@ -59,11 +60,12 @@ pub(crate) fn of_segments(old: &History, new: &History) -> Vec<u8> {
         if before.is_none_or(|before| !Arc::ptr_eq(before, segment)) {
             out.number(SET_SEGMENT);
             out.number(segment.id);
-            put_layout(
-                &mut out,
-                before.map_or(&Layout::default(), |it| &it.layout),
-                &segment.layout,
-            );
+            let empty = Layout::default();
+            let before = before.map_or(&empty, |it| &it.layout);
+            put_layout(&mut out, before, &segment.layout);
+            out.number(FINGERPRINTS);
+            out.number(segment.id);
+            put_fingerprints(&mut out, &before.fingerprints, &segment.layout.fingerprints);
         }
     }
     for id in old.into_keys() {
@@ -112,6 +114,16 @@ fn put_layout(out: &mut Vec<u8>, old: &Layout, new: &Layout) {
     new.key_pages[old.key_pages.len()..].iter().for_each(|end| out.number((*end).into()));
 }
 
+fn put_fingerprints(out: &mut Vec<u8>, old: &[u32], new: &[u32]) {
+    let changed = (0..new.len()).filter(|at| old.get(*at) != Some(&new[*at]));
+    out.count(changed.clone().count());
+    let mut previous = 0;
+    for at in changed {
+        out.count(at - std::mem::replace(&mut previous, at));
+        out.number(new[at].into());
+    }
+}
+
 /// Applies all records. Returns the state without its history, and the ids and layouts of the segments in revision
 /// order. `None` if the records are invalid.
 pub(crate) fn replay(records: &[u8]) -> Option<(View, Vec<(u64, Layout)>)> {
@@ -125,13 +137,17 @@ pub(crate) fn replay(records: &[u8]) -> Option<(View, Vec<(u64, Layout)>)> {
             }
             REMOVE_META => view.meta.set(MetaKey::decode(input.string()?).ok()?, None),
             SET_SEGMENT => update(layouts.entry(input.number()?).or_default(), &mut input)?,
+            FINGERPRINTS => update_fingerprints(layouts.get_mut(&input.number()?)?, &mut input)?,
             REMOVE_SEGMENT => drop(layouts.remove(&input.number()?)?),
             _ => return None,
         }
     }
     let mut layouts = Vec::from_iter(layouts);
     layouts.sort_by_key(|(_, layout)| layout.last);
-    layouts.iter_mut().for_each(|(_, layout)| layout.blocks.shrink_to_fit());
+    for (_, layout) in &mut layouts {
+        layout.blocks.shrink_to_fit();
+        layout.fingerprints.shrink_to_fit();
+    }
     let is_valid = layouts.iter().all(|(_, layout)| is_valid(layout))
         && layouts.is_sorted_by(|(_, one), (_, next)| one.last < next.blocks[0].first);
     is_valid.then_some((view, layouts))
@@ -159,14 +175,24 @@ fn update(layout: &mut Layout, input: &mut Input<'_>) -> Option<()> {
             live: input.small()?,
         });
     }
+    layout.fingerprints.resize(layout.blocks.len(), 0);
     for _ in 0..input.count()? {
         layout.key_pages.push(input.small()?);
     }
     Some(())
 }
 
+fn update_fingerprints(layout: &mut Layout, input: &mut Input<'_>) -> Option<()> {
+    let mut at = 0_usize;
+    for _ in 0..input.count()? {
+        at = at.checked_add(input.count()?)?;
+        *layout.fingerprints.get_mut(at)? = input.small()?;
+    }
+    Some(())
+}
+
 fn is_valid(layout: &Layout) -> bool {
-    let Layout { blocks, key_pages, last, totals } = layout;
+    let Layout { blocks, key_pages, last, totals, .. } = layout;
     blocks.last().is_some_and(|place| place.first <= *last)
         && blocks.is_sorted_by(|one, next| one.first < next.first)
         && [layout.blocks_end()].iter().chain(key_pages).is_sorted()

@@ -33,6 +33,9 @@ pub(super) fn spawn<R: Runtime>(
     let published = replica.clone();
     tasks.until_stop(async move { publish(&published).await });
     replica.spawn_replication(tasks, environment.observer.clone());
+    if replica.config().self_repair {
+        tasks.until_stop(detcd_repair::serve_rejoins(replica.clone(), raft.clone()));
+    }
     tasks.until_stop(pace_ticks(raft.clone()));
     tasks.until_stop(follow_members(raft.clone(), peers));
     let reconfigurer = replica.reconfigurer().clone();

@@ -1,10 +1,11 @@
 //! Checks and defragments the database before the member serves clients.
 
+use detcd_repair::{self as repair, Stage};
 use detcd_replica::Replica;
 use detcd_replica::corruption::Checker;
 use detcd_runtime::Runtime;
 
-use crate::node::StartError;
+use crate::node::{Environment, StartError};
 
 /// Defragments the database if it has at least `--bootstrap-defrag-threshold-megabytes` of unused space.
 pub(super) async fn defragment<R: Runtime>(replica: &Replica<R>) {
@@ -27,10 +28,15 @@ pub(super) async fn defragment<R: Runtime>(replica: &Replica<R>) {
 pub(super) async fn check_data<R: Runtime>(
     replica: &Replica<R>,
     has_data: bool,
+    environment: &Environment,
 ) -> Result<(), StartError> {
     if !has_data || !replica.config().initial_corrupt_check {
         return Ok(());
     }
     let checker = Checker { replica: replica.clone() };
-    checker.check_at_start().await.map_err(StartError::Failed)
+    let Err(reason) = checker.check_at_start().await else { return Ok(()) };
+    if repair::is_enabled(&replica.config()) && checker.is_outvoted().await {
+        repair::request(replica, &environment.disk, Stage::Condemned).await;
+    }
+    Err(StartError::Failed(reason))
 }

@@ -37,6 +37,10 @@ impl<'a> Founding<'a> {
         Self { config, environment, dialer, origin, flag, reached }
     }
 
+    pub(super) fn ids(&self) -> (u64, u64) {
+        (self.origin.cluster_id, self.origin.member_id)
+    }
+
     /// Whether the member began this start without data, although its log may have a vote by now.
     pub(super) fn is_new(&self) -> bool {
         self.is_founder() || self.reached > 0

@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use detcd_config::{Config, Url};
+use detcd_repair::RepairService;
 use detcd_replica::Replica;
 use detcd_replica::peer::{self, Callers, PeerService, Served};
 use detcd_runtime::Runtime;
@@ -71,12 +72,12 @@ pub(super) async fn to_peers<R: Runtime>(
     environment: &Environment,
     ids: (u64, u64),
     is_founding: Arc<AtomicBool>,
-    served: Arc<OnceLock<Served<R>>>,
+    (served, repairs): (Arc<OnceLock<Served<R>>>, RepairService<R>),
     (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
 ) -> Result<Callers, StartError> {
     let service = PeerService::new(ids, is_founding, served);
     let callers = service.callers();
-    let handler = peer::handler::<R>(service);
+    let handler = repairs.beside(peer::handler::<R>(service));
     let options = ServerOptions {
         connections_max: side_connections_max(environment),
         // Keep-alive pings detect a peer that died while it sent a snapshot, so that the partial snapshot is freed.

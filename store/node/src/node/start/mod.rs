@@ -8,6 +8,7 @@ mod initial_cluster;
 mod listen;
 mod log_limit;
 mod recover;
+mod rejoin;
 mod tls;
 
 use std::sync::{Arc, OnceLock};
@@ -24,8 +25,9 @@ use detcd_raft::network::Links;
 use detcd_raft::observer::Observer;
 use detcd_raft::peers::Peers;
 use detcd_raft::{self as raft, Raft};
+use detcd_repair::{self as repair, RepairService};
 use detcd_replica::Replica;
-use detcd_replica::peer::Served;
+use detcd_replica::peer::{Callers, Served};
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use detcd_runtime::tasks::Tasks;
@@ -49,17 +51,26 @@ const ABANDON_LIMIT: Duration = Duration::from_secs(1);
 /// Starts a member: recovers its state, joins its cluster, serves peers and clients.
 ///
 /// Returns when the member serves clients. There may be no leader yet.
+/// With [`Config::self_repair`], a member with lost or damaged data first waits for a copy of the leader's state.
 pub fn start<R: Runtime>(
     config: Config,
     environment: Environment,
 ) -> BoxFuture<'static, Result<Node<R>, StartError>> {
     Box::pin(async move {
-        let mut opened = Opened::<R>::default();
-        let started = bring_up(config, environment, &mut opened).await;
-        if started.is_err() {
+        config.validate().map_err(StartError::Config)?;
+        let mut has_rejoined = false;
+        loop {
+            has_rejoined |= rejoin::if_marked::<R>(&config, &environment).await?;
+            let mut opened = Opened::<R> { has_rejoined, ..Opened::default() };
+            let error =
+                match Box::pin(bring_up(config.clone(), environment.clone(), &mut opened)).await {
+                    Ok(node) => return Ok(node),
+                    Err(error) => error,
+                };
+            let is_damaged = opened.is_damaged();
             opened.abandon().await;
+            has_rejoined |= rejoin::after::<R>(error, is_damaged, &config, &environment).await?;
         }
-        started
     })
 }
 
@@ -71,6 +82,7 @@ struct Opened<R: Runtime> {
     storage: Option<Storage<R>>,
     raft: Option<Raft<R>>,
     applier_finished: Option<Stop>,
+    has_rejoined: bool,
 }
 
 impl<R: Runtime> Default for Opened<R> {
@@ -82,6 +94,7 @@ impl<R: Runtime> Default for Opened<R> {
             storage: None,
             raft: None,
             applier_finished: None,
+            has_rejoined: false,
         }
     }
 }
@@ -93,6 +106,11 @@ impl<R: Runtime> Opened<R> {
             (Some(log), Some(storage), Some(applier_finished)) => (log, storage, applier_finished),
             _ => unreachable!("`recover` and `assemble` have opened these parts"),
         }
+    }
+
+    fn is_damaged(&self) -> bool {
+        self.storage.as_ref().is_some_and(Storage::is_damaged)
+            || self.log.as_ref().is_some_and(wal::Log::is_damaged)
     }
 
     async fn abandon(self) {
@@ -121,24 +139,14 @@ async fn bring_up<R: Runtime>(
     environment: Environment,
     opened: &mut Opened<R>,
 ) -> Result<Node<R>, StartError> {
-    config.validate().map_err(StartError::Config)?;
     let secured = tls::load::<R>(&config, &environment).await?;
     let (dialer, tasks, clients) = (&secured.dialer, opened.tasks.clone(), opened.clients.clone());
     let to_clients = (secured.clients.as_ref(), &clients);
     let monitors = listen::to_monitors(&config, &environment, to_clients).await?;
-    let origin = identify::<R>(&config, &environment, dialer).await?;
-    let ids = (origin.0.cluster_id, origin.0.member_id);
     let served: Arc<OnceLock<Served<R>>> = Arc::default();
-    let mut founding = Founding::new(&config, &environment, dialer, origin);
-    let (is_founding, serving) = (founding.flag(), (secured.peers.as_ref(), &tasks));
-    let callers =
-        listen::to_peers::<R>(&config, &environment, ids, is_founding, served.clone(), serving)
-            .await?;
-    // A member without data first asks its peers whether it may start. Nothing is written before this check, so the
-    // data directory stays empty if they refuse.
-    founding.confirm::<R>(&callers).await?;
-    let mut recovered = recover::recover::<R>(&config, ids, &environment, opened).await?;
-    founding.prepare_log(&mut recovered, &callers).await?;
+    let (founding, callers, recovered) =
+        open_data(&config, (&environment, &secured), served.clone(), opened).await?;
+    let ids = founding.ids();
     let parts = assemble(&config, (&environment, dialer), ids, recovered, opened).await?;
     let Parts { raft, memberships, local, lessor, state, hub, tokens, peers, removed, log } = parts;
 
@@ -165,7 +173,7 @@ async fn bring_up<R: Runtime>(
         let alone = former_peers::check::<R>(&config, environment.disk.clone(), &callers);
         alone.await.map_err(StartError::Failed)?;
     }
-    data_checks::check_data(&replica, is_initialized).await?;
+    data_checks::check_data(&replica, is_initialized, &environment).await?;
     let member =
         Served { raft: raft.clone(), local, replica: replica.clone(), lessor: lessor.clone() };
     assert!(served.set(member).is_ok(), "a member starts once");
@@ -174,7 +182,7 @@ async fn bring_up<R: Runtime>(
         monitors.get_or_init(|| api::pages(replica.clone(), &meters, environment.observer.clone()));
     cluster_tasks::spawn(&tasks, &replica, &raft, &environment, (peers, dialer), removed.clone());
     log_limit::spawn(&tasks, &raft, &log, &config);
-    until_known(&replica, is_new, &removed, (&raft, &log)).await?;
+    until_known(&replica, (is_new, opened.has_rejoined), &removed, (&raft, &log)).await?;
     data_checks::defragment(&replica).await;
     let answering = (pages.clone(), &replica);
     let clients = listen::to_clients(&config, &environment, answering, &hub, to_clients).await?;
@@ -197,16 +205,51 @@ async fn bring_up<R: Runtime>(
     })
 }
 
+/// Finds the member's identity, listens for peers, and opens the log and the database.
+async fn open_data<'a, R: Runtime>(
+    config: &'a Config,
+    (environment, secured): (&'a Environment, &'a tls::MemberTls),
+    served: Arc<OnceLock<Served<R>>>,
+    opened: &mut Opened<R>,
+) -> Result<(Founding<'a>, Callers, Recovered<R>), StartError> {
+    let origin = identify::<R>(config, environment, &secured.dialer).await?;
+    let mut founding = Founding::new(config, environment, &secured.dialer, origin);
+    let (ids, is_founding) = (founding.ids(), founding.flag());
+    let repairs = RepairService::new(ids, served.clone());
+    let (services, serving) = ((served, repairs.clone()), (secured.peers.as_ref(), &opened.tasks));
+    let callers =
+        listen::to_peers::<R>(config, environment, ids, is_founding, services, serving).await?;
+    // A member without data first asks its peers whether it may start. Nothing is written before this check, so the
+    // data directory stays empty if they refuse.
+    founding.confirm::<R>(&callers).await?;
+    let mut recovered = recover::recover::<R>(config, ids, environment, opened).await?;
+    // All members may find damaged blocks while they load their state, so they must help each other before that.
+    if repair::is_enabled(config) {
+        repairs.share_rows(&recovered.storage, &secured.dialer, config);
+    }
+    founding.prepare_log(&mut recovered, &callers).await?;
+    Ok((founding, callers, recovered))
+}
+
 /// A new member serves clients only after it has published its name through Raft. The name proves to its peers that it
 /// has run before, so they can refuse it if it later starts with an empty disk.
+/// A member that has rejoined first catches up.
 async fn until_known<R: Runtime>(
     replica: &Replica<R>,
-    is_new: bool,
+    (is_new, has_rejoined): (bool, bool),
     removed: &Stop,
     (raft, log): (&Raft<R>, &wal::Log<R>),
 ) -> Result<(), StartError> {
     let is_known = || replica.is_founded() && (!is_new || replica.is_published());
-    let known = cluster_tasks::until::<R>(is_known, removed);
+    let known = async {
+        while has_rejoined && replica.read_barrier().await.is_err() {
+            if removed.is_stopped() {
+                return Err(BootstrapError::Removed);
+            }
+            R::sleep(replica.heartbeat()).await;
+        }
+        cluster_tasks::until::<R>(is_known, removed).await
+    };
     // Also wait for a WAL, storage or Raft failure, because `known` would never complete after one.
     let failure = node::failure(raft, log, replica.state().storage());
     match R::select2(Box::pin(known), Box::pin(failure)).await {

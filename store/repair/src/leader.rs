@@ -1,0 +1,117 @@
+//! The leader's part of a rejoin: finds waiting members, and sends them the state.
+//!
+//! The leader calls the member, and never the reverse. So only the owner of the registered peer URL gets the state and
+//! the member's place. With TLS, that owner needs a certificate for the URL's host.
+
+use detcd_api::peer;
+use detcd_api::peer::repair_client::RepairClient;
+use detcd_machine::{AlarmCommand, Command, Requester};
+use detcd_raft::peers::Purpose;
+use detcd_raft::{MemberNode, Raft, snapshot_chunks};
+use detcd_replica::{Member, Replica};
+use detcd_runtime::Runtime;
+use detcd_telemetry::throttle::Throttle;
+use detcd_transport::Channel;
+use futures_util::StreamExt;
+use futures_util::future::join_all;
+use openraft_rt::{Instant, WatchReceiver};
+use tonic::{Code, Status};
+
+use crate::divergence::{alarm_for, is_in_doubt};
+use crate::service::client_on;
+
+/// A transfer may fail only at its end, so the pause after a failure doubles up to this many election timeouts.
+const PAUSE_MAX: u32 = 8;
+
+/// Runs until the member stops.
+pub async fn serve_rejoins<R: Runtime>(replica: Replica<R>, raft: Raft<R>) {
+    let timeout = replica.config().election_timeout();
+    let (mut pause, mut warnings) = (timeout / 2, Throttle::<R>::default());
+    loop {
+        R::sleep(pause).await;
+        let silent = silent_members(&replica, &raft);
+        let results = join_all(silent.iter().map(|member| repair(&replica, member))).await;
+        let failure =
+            silent.iter().zip(results).find_map(|(member, it)| Some((member.id, it.err()?)));
+        pause = if failure.is_some() { (2 * pause).min(PAUSE_MAX * timeout) } else { timeout / 2 };
+        if let Some((id, error)) = failure
+            && warnings.is_due()
+        {
+            tracing::warn!("remote-peer-id" = format!("{id:x}"), %error, "cannot repair the member yet");
+        }
+    }
+}
+
+/// Empty unless this member leads.
+fn silent_members<R: Runtime>(replica: &Replica<R>, raft: &Raft<R>) -> Vec<Member> {
+    let mut answers = raft.metrics().borrow_watched().heartbeat.clone().unwrap_or_default();
+    answers.retain(|id, at| {
+        *id != replica.member_id() && at.is_none_or(|at| at.elapsed() > 3 * replica.heartbeat())
+    });
+    if answers.is_empty() {
+        return Vec::new();
+    }
+    replica.members().into_iter().filter(|member| answers.contains_key(&member.id)).collect()
+}
+
+/// Does nothing unless the member waits for a repair.
+async fn repair<R: Runtime>(replica: &Replica<R>, member: &Member) -> Result<(), String> {
+    let Some(waiting) = condition(replica, member).await.ok().filter(|it| it.token != 0) else {
+        return Ok(());
+    };
+    // A cluster that was founded again must not replace the files of its predecessor.
+    if member.name != waiting.name && (waiting.has_files || !member.name.is_empty()) {
+        return Err("the member has never run in this cluster under its present name".into());
+    }
+    let mut others = replica.members();
+    others.retain(|other| ![member.id, replica.member_id()].contains(&other.id));
+    let conditions = join_all(others.iter().map(|other| condition(replica, other))).await;
+    if conditions.iter().any(|it| it.as_ref().is_err_and(|it| it.code() == Code::Unimplemented)) {
+        return Err("another member runs a release without self-repair".into());
+    }
+    if is_in_doubt(replica) {
+        return Err("a CORRUPT alarm puts the leader's own data in doubt".into());
+    }
+    // Any command can be the barrier. This one also lets the cluster write again if the member had diverged.
+    let barrier = Command::Alarm(AlarmCommand::Deactivate(alarm_for(member.id)));
+    replica.propose(Requester::Member, barrier).await.map_err(text)?;
+    let mut client = client(replica, member, Purpose::Snapshot).await.map_err(text)?;
+    let mut reader = replica.state().storage().snapshot().await.map_err(text)?;
+    reader.build_on(None);
+    let chunks = snapshot_chunks(Default::default(), reader, replica.config().snapshot_send_rate);
+    let token = waiting.token;
+    let chunks = chunks.map(move |chunk| peer::RejoinChunk { token, data: chunk.data });
+    client.rejoin(chunks).await.map_err(text)?;
+    tracing::info!(
+        "remote-peer-id" = format!("{:x}", member.id),
+        "sent the state to a member that had lost its data"
+    );
+    Ok(())
+}
+
+/// Uses the connection of the heartbeats. If an earlier process of the member still has it, that process answers.
+async fn condition<R: Runtime>(
+    replica: &Replica<R>,
+    member: &Member,
+) -> Result<peer::ConditionReply, Status> {
+    let request =
+        peer::ConditionRequest { cluster_id: replica.peers().cluster_id(), recipient: member.id };
+    let asking =
+        async { client(replica, member, Purpose::Control).await?.condition(request).await };
+    let reply = R::timeout(2 * replica.config().election_timeout(), asking).await;
+    Ok(reply.map_err(|_| Status::deadline_exceeded("no answer"))??.into_inner())
+}
+
+async fn client<R: Runtime>(
+    replica: &Replica<R>,
+    member: &Member,
+    purpose: Purpose,
+) -> Result<RepairClient<Channel>, Status> {
+    let node = MemberNode { peer_urls: member.peer_urls.clone(), awaits_vote: false };
+    let channel = replica.peers().channel(member.id, &node, purpose).await;
+    channel.map(client_on).map_err(|error| Status::unavailable(error.to_string()))
+}
+
+fn text(error: impl ToString) -> String {
+    error.to_string()
+}

@@ -1,0 +1,139 @@
+//! The gRPC service for repairs, on the peer address.
+
+use std::marker::PhantomData;
+use std::sync::{Arc, OnceLock};
+
+use detcd_api::peer;
+use detcd_api::peer::repair_client::RepairClient;
+use detcd_api::peer::repair_server::{Repair, SERVICE_NAME};
+use detcd_config::Config;
+use detcd_raft::peers::PEER_MESSAGE_BYTES_MAX;
+use detcd_replica::peer::Served;
+use detcd_runtime::Runtime;
+use detcd_storage::Storage;
+use detcd_tls::Dialer;
+use detcd_transport::{Channel, Handler, MessageLimits, methods};
+use futures_util::StreamExt;
+use futures_util::stream::{self, BoxStream};
+use tokio::sync::{mpsc, oneshot};
+use tonic::{Request, Response, Status, Streaming};
+
+use crate::divergence::is_in_doubt;
+use crate::rows::{self, OtherMembers};
+
+const LIMITS: MessageLimits = MessageLimits { request: 1 << 20, response: PEER_MESSAGE_BYTES_MAX };
+
+pub(crate) type Chunks = BoxStream<'static, Result<peer::RejoinChunk, Status>>;
+
+/// A snapshot that the leader has begun to send.
+pub(crate) struct Offer {
+    pub(crate) chunks: Chunks,
+    pub(crate) stored: oneshot::Sender<()>,
+}
+
+/// Clones share their state.
+#[derive(Clone)]
+pub struct RepairService<R: Runtime> {
+    ids: (u64, u64),
+    member: Arc<OnceLock<Served<R>>>,
+    storage: Arc<OnceLock<Storage<R>>>,
+    waiting: Arc<OnceLock<(peer::ConditionReply, mpsc::Sender<Offer>)>>,
+}
+
+impl<R: Runtime> RepairService<R> {
+    /// `ids` is `(cluster_id, member_id)`.
+    pub fn new(ids: (u64, u64), member: Arc<OnceLock<Served<R>>>) -> Self {
+        Self { ids, member, storage: Arc::default(), waiting: Arc::default() }
+    }
+
+    /// Lets `storage` fetch rows from the other members, and supply rows to them.
+    pub fn share_rows(&self, storage: &Storage<R>, dialer: &Dialer, config: &Config) {
+        let (ids, dialer, election_timeout) = (self.ids, dialer.clone(), config.election_timeout());
+        storage.repair_from(Box::new(OtherMembers::<R> {
+            ids,
+            dialer,
+            election_timeout,
+            runtime: PhantomData,
+        }));
+        self.storage.get_or_init(|| storage.clone());
+    }
+
+    /// Serves this service, and passes all other requests to `others`.
+    pub fn beside(self, others: Handler) -> Handler {
+        let methods = methods!(self, {
+            unary "Condition" => condition,
+            client_streaming "Rejoin" => rejoin,
+            unary "Rows" => rows,
+        });
+        let own = Handler::from_fn(move |request| methods.answer(request, LIMITS));
+        others.with_service(SERVICE_NAME, own.only_calls())
+    }
+
+    pub(crate) fn wait(&self, name: &str, has_files: bool) -> mpsc::Receiver<Offer> {
+        let (sender, offers) = mpsc::channel(1);
+        let condition = peer::ConditionReply {
+            token: R::random_u64().max(1),
+            name: name.to_owned(),
+            has_files,
+        };
+        assert!(self.waiting.set((condition, sender)).is_ok(), "each wait has its own service");
+        offers
+    }
+
+    fn check_recipient(&self, ids: (u64, u64)) -> Result<(), Status> {
+        if ids == self.ids {
+            Ok(())
+        } else {
+            Err(Status::failed_precondition("the request is meant for another member"))
+        }
+    }
+}
+
+pub(crate) fn client_on(channel: Channel) -> RepairClient<Channel> {
+    RepairClient::with_origin(channel, http::Uri::from_static("http://peer"))
+        .max_decoding_message_size(LIMITS.response)
+}
+
+#[tonic::async_trait]
+impl<R: Runtime> Repair for RepairService<R> {
+    async fn condition(
+        &self,
+        request: Request<peer::ConditionRequest>,
+    ) -> Result<Response<peer::ConditionReply>, Status> {
+        let request = request.into_inner();
+        self.check_recipient((request.cluster_id, request.recipient))?;
+        Ok(Response::new(self.waiting.get().map(|(it, _)| it.clone()).unwrap_or_default()))
+    }
+
+    async fn rejoin(
+        &self,
+        request: Request<Streaming<peer::RejoinChunk>>,
+    ) -> Result<Response<peer::Empty>, Status> {
+        let mut rest = request.into_inner();
+        let first = rest.message().await?.unwrap_or_default();
+        // A snapshot for an earlier wait may lack entries that the member has acknowledged since.
+        let Some((_, offers)) = self.waiting.get().filter(|(it, _)| it.token == first.token) else {
+            return Err(Status::failed_precondition("the member does not wait for this snapshot"));
+        };
+        let (stored, is_stored) = oneshot::channel();
+        let offer = Offer { chunks: stream::iter([Ok(first)]).chain(rest).boxed(), stored };
+        offers.try_send(offer).map_err(|_| Status::unavailable("the member is busy"))?;
+        is_stored.await.map_err(|_| Status::aborted("the member has not stored the snapshot"))?;
+        Ok(Response::new(peer::Empty {}))
+    }
+
+    async fn rows(
+        &self,
+        request: Request<peer::RowsRequest>,
+    ) -> Result<Response<peer::RowsReply>, Status> {
+        let request = request.into_inner();
+        self.check_recipient((request.cluster_id, request.recipient))?;
+        match (self.storage.get(), self.member.get()) {
+            (None, None) => Err(Status::unavailable("the member is starting")),
+            (Some(storage), member) if member.is_none_or(|it| !is_in_doubt(&it.replica)) => {
+                rows::supply(storage, request).await.map(Response::new)
+            }
+            _ => Err(Status::failed_precondition("the member supplies no rows")),
+        }
+    }
+}
