@@ -107,6 +107,8 @@ named! {
         PartialViews = "partial-views",
         /// Random membership changes in a new cluster get the answers of a model.
         Reconfiguration = "reconfiguration",
+        /// Members of a new cluster replace damaged blocks, lost disks and wrong values by themselves.
+        Repairs = "repairs",
         /// Members of a new cluster are forced to continue alone, under faults.
         Splits = "splits",
         /// A disk of a new cluster stalls at an awkward moment.
@@ -126,7 +128,7 @@ named! {
 
 impl Drill {
     /// The drills that start a cluster of their own.
-    pub(crate) const IN_LAB: [Self; 28] = [
+    pub(crate) const IN_LAB: [Self; 29] = [
         Self::Backlogs,
         Self::Budgets,
         Self::Bulk,
@@ -148,6 +150,7 @@ impl Drill {
         Self::Overload,
         Self::PartialViews,
         Self::Reconfiguration,
+        Self::Repairs,
         Self::Splits,
         Self::Stalls,
         Self::Succession,

@@ -152,6 +152,8 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("leases-while-one-member-grows"),
     script!("clean-stop"),
     script!("careless-clients"),
+    script!("self-repair"),
+    script!("repair-drills"),
     script!("clean-stop-with-backlog"),
     script!("clients-behind-a-proxy"),
     script!("proxy-turns-to-lagging-member"),

@@ -85,6 +85,8 @@ pub struct ClusterPlan {
     pub backups: bool,
     /// Whether one founder starts only after the others have elected a leader.
     pub late_founder: bool,
+    /// detcd's `--self-repair`, which is off by default in simulations.
+    pub self_repair: bool,
     pub speeds: Speeds,
     pub sizes: Sizes,
     /// The number of writes in each round of the growth check; 0 disables the check. At the end of a run, this check
@@ -121,6 +123,7 @@ impl Default for ClusterPlan {
             audit: false,
             backups: false,
             late_founder: false,
+            self_repair: false,
             speeds: Speeds::default(),
             sizes: Sizes::default(),
             overwrites: 0,

@@ -61,11 +61,15 @@ const SPEED_UP: u32 = 2;
 
 pub fn plan(seed: u64) -> Plan {
     let streams = Streams::new(seed);
-    match Dice::new(source(&streams, "swarm length")).weighted(&WEIGHTS) {
+    let mut plan = match Dice::new(source(&streams, "swarm length")).weighted(&WEIGHTS) {
         0 => focused::plan(&streams),
         1 => short_plan(seed),
         _ => long_plan(seed),
-    }
+    };
+    // Mistakes and drills expect a member with unusable files to stop.
+    plan.cluster.self_repair |=
+        !plan.cluster.has_epilogue() && Dice::new(source(&streams, "self-repair")).percent(50);
+    plan
 }
 
 /// Draws a plan with a few clients and a few episodes.

@@ -32,6 +32,7 @@ use super::checks::needless_refusals;
 use super::checks::panic_verdict;
 use super::checks::quorum_recovery;
 use super::checks::recovered_commits;
+use super::checks::rejoins;
 use super::cluster::member_events;
 use super::cluster::members::Members;
 use super::faults::discovery;
@@ -473,6 +474,9 @@ impl Run {
             self.findings.add_at(at, "undetected damage", message);
         }
         let faults = self.members.log.from(0);
+        if let Some((at, message)) = rejoins::first_stale(records, &faults) {
+            self.findings.add_at(at, "rejoin", message);
+        }
         let tally = self.recorder.tally();
         let counts = Counts {
             operations: 0,

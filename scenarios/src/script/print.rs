@@ -117,6 +117,9 @@ fn print_cluster(out: &mut Formatter<'_>, cluster: &ClusterPlan) -> fmt::Result 
     if cluster.overwrites > 0 {
         writeln!(out, "overwrites {}", cluster.overwrites)?;
     }
+    if cluster.self_repair {
+        writeln!(out, "self-repair yes")?;
+    }
     if cluster.quick_end {
         writeln!(out, "quick-end yes")?;
     }

@@ -82,6 +82,7 @@ const SETTINGS: &[&[&str]] = &[
     &["segment-bytes"],
     &["checkpoint-interval"],
     &["overwrites"],
+    &["self-repair"],
     &["quick-end"],
     &["mistake", "drill"],
 ];
@@ -103,6 +104,7 @@ impl Parser {
             "election-timeout" => cluster.election_timeout = line.duration()?,
             "quota" => cluster.quota = line.number()?,
             "auto-disarm" => cluster.auto_disarm = yes(line)?,
+            "self-repair" => cluster.self_repair = yes(line)?,
             "quick-end" => cluster.quick_end = yes(line)?,
             "mistake" => {
                 cluster.mistake = Some(line.one_of("a mistake", Mistake::ALL, Mistake::name)?)

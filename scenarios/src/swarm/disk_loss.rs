@@ -37,3 +37,24 @@ pub(super) fn draw(mut dice: Dice, members: usize, duration: Duration) -> Vec<St
     steps.retain(|step| *step.at.end() <= duration);
     steps
 }
+
+/// Draws several losses for a cluster that repairs itself. Some repairs meet a power loss.
+pub(super) fn in_turn(dice: &mut Dice, duration: Duration) -> Vec<Step> {
+    let (mut steps, mut at) = (Vec::new(), dice.millis(300..=1_500));
+    let lost = || Who::Named(NAME.to_owned());
+    while at < duration {
+        let who = dice.pick(&[Who::Leader, Who::Follower, Who::Any]).clone();
+        steps.push(Step { at: at..=at, action: Action::Remember(who, NAME.to_owned()) });
+        for fault in
+            [MachineFault::LoseDisk, MachineFault::PowerLoss].into_iter().take(1 + dice.index(2))
+        {
+            steps.push(Step { at: at..=at, action: Action::Machine(lost(), fault) });
+            at += dice.millis(10..=200);
+            steps.push(Step { at: at..=at, action: Action::Restart(lost()) });
+            at += dice.millis(300..=900);
+        }
+        at += dice.millis(100..=1_500);
+    }
+    steps.retain(|step| *step.at.end() <= duration);
+    steps
+}

@@ -9,8 +9,8 @@ use sim::Streams;
 
 use super::episodes::{Episode, Episodes};
 use super::{
-    Schedule, companions, disk_calls, drills, mistakes, named_plan, preemption, small_limits,
-    source, sped_up, speeds, workload,
+    Schedule, companions, disk_calls, disk_loss, drills, mistakes, named_plan, preemption,
+    small_limits, source, sped_up, speeds, workload,
 };
 use crate::dice::Dice;
 use crate::plan::{ClusterPlan, Drill, Plan, Step, Workload};
@@ -27,13 +27,14 @@ struct Draft {
 type Subject = fn(&mut Draft);
 
 /// Each subject with its weight.
-const SUBJECTS: [(Subject, u64); 22] = [
+const SUBJECTS: [(Subject, u64); 23] = [
     (Draft::quorums, 22),
     (Draft::any_episode, 12),
     (Draft::timed_faults, 6),
     (Draft::catch_up, 6),
     (Draft::storage, 12),
     (Draft::damage, 7),
+    (Draft::lost_disks, 6),
     (Draft::history, 5),
     (Draft::history_reads, 3),
     (Draft::keys, 8),
@@ -157,6 +158,16 @@ impl Draft {
     fn damage(&mut self) {
         self.cluster.members = 3;
         self.perform(Episodes::damage_data);
+    }
+
+    fn lost_disks(&mut self) {
+        (self.cluster.members, self.cluster.self_repair) = (*self.dice.pick(&[3, 3, 4, 5]), true);
+        self.workload.clients = self.dice.index(2);
+        self.perform(|episodes| {
+            episodes.any();
+            episodes.wait(6);
+        });
+        self.steps.extend(disk_loss::in_turn(&mut self.dice, self.duration));
     }
 
     /// Watchers start at revisions near the compacted one.

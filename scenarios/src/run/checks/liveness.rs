@@ -53,6 +53,9 @@ impl Liveness {
         let everybody: Vec<usize> = self.members.all().collect();
         let Some(()) = self.leader(&everybody, deadline).await else { return };
         let Some(()) = self.membership(self.step_deadline()).await else { return };
+        if plan.cluster.self_repair {
+            let Some(()) = self.rejoins(self.step_deadline()).await else { return };
+        }
         self.healed = self.members.serving();
         for member in self.members.serving() {
             let Some(()) = self.serves(member, self.step_deadline()).await else { return };

@@ -21,6 +21,7 @@ pub(super) mod properties;
 pub(super) mod quorum_recovery;
 pub(super) mod recoverable;
 pub(super) mod recovered_commits;
+pub(super) mod rejoins;
 pub(super) mod resource_growth;
 pub(super) mod serving_check;
 pub(super) mod settled_disk;

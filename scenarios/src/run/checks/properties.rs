@@ -37,6 +37,9 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "liveness: membership" => "A healed cluster completes its membership change.",
         "liveness: progress" => "A watch that asked for progress notifications gets them.",
         "liveness: quorum" => "A healed quorum serves without the other members.",
+        "liveness: rejoin" => {
+            "A member with lost or damaged data rejoins a healed cluster by itself."
+        }
         "liveness: removal" => "A removed member stops.",
         "liveness: service" => "Every healed member serves requests.",
         "liveness: users" => "A cluster without faults accepts new users.",
@@ -49,6 +52,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "needless refusal" => {
             "A member refuses a request for an alarm only after that alarm was raised."
         }
+        "rejoin" => "A member rejoins with a state that is newer than all its forgotten promises.",
         "reload" => "A member accepts valid settings and refuses invalid ones.",
         "retention" => "Automatic compaction keeps the history of its period.",
         "recovered commit" => "A restarted member knows the commit index that its log has stored.",

@@ -65,6 +65,7 @@ pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
     config.member.heartbeat_interval_ms = millis(plan.heartbeat);
     config.member.quota_backend_bytes = i64::try_from(plan.quota).unwrap_or(i64::MAX);
     config.member.auto_disarm_no_space = plan.auto_disarm;
+    config.member.self_repair = plan.self_repair;
     if plan.max_request_bytes > 0 {
         config.member.max_request_bytes = plan.max_request_bytes;
     }

@@ -18,13 +18,17 @@ struct Records {
 }
 
 impl DiskDamage {
-    /// Whether the member lost its disk. Such a member cannot return and must be replaced.
+    /// Whether the member lost its disk. Such a member must repair itself or be replaced.
     pub(crate) fn is_lost(&self, member: usize) -> bool {
         self.0.lock().lost.contains(&member)
     }
 
     pub(crate) fn lose(&self, member: usize) {
         self.0.lock().lost.insert(member);
+    }
+
+    pub(crate) fn has_rejoined(&self, member: usize) {
+        self.0.lock().lost.remove(&member);
     }
 
     /// Whether the data on the member's disk is unreliable.

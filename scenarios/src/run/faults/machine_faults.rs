@@ -16,6 +16,7 @@ use super::power_loss_in_write;
 use crate::dice::Dice;
 use crate::run::checks::allowed_stops::FOREVER;
 use crate::run::checks::findings::seconds;
+use crate::run::checks::rejoins;
 use crate::run::cluster::members::Members;
 use crate::run::cluster::quorum;
 use crate::run::steps::Steps;
@@ -54,6 +55,7 @@ impl Steps {
                     stall_disk(members, member, files, *lasting);
                 }
                 MachineFault::LoseDisk => {
+                    rejoins::note(members);
                     if quorum::can_spare(members, member) {
                         lose_disk(members, member);
                     } else {

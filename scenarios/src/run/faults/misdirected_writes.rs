@@ -22,6 +22,7 @@ use sim::disk::{Aim, Astray};
 use super::data_corruption::LOG;
 use super::fault_log::{FaultId, Place};
 use crate::run::checks::allowed_stops::FOREVER;
+use crate::run::checks::rejoins;
 use crate::run::cluster::members::Members;
 use crate::run::cluster::quorum;
 use crate::step::MachineFaultKind;
@@ -119,6 +120,7 @@ fn forbidden_starts(
     let must_not = |record: &&Record| {
         matches!(record.observation, Observation::Started { .. })
             && must_refuse.contains(&(record.member, record.incarnation))
+            && !rejoins::is_fresh(record, records)
     };
     let told = |record: &Record| {
         let message = format!(

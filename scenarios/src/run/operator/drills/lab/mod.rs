@@ -50,6 +50,7 @@ mod peer_versions;
 mod pipelines;
 pub(super) mod range_options;
 mod reconfiguration;
+mod repairs;
 mod responses;
 mod retention;
 mod revocations;
@@ -156,6 +157,7 @@ fn experiments(drill: Drill) -> &'static [Experiment] {
         Drill::Limits => &limits::EXPERIMENTS,
         Drill::Lineages => &lineages::EXPERIMENTS,
         Drill::Reconfiguration => &reconfiguration::EXPERIMENTS,
+        Drill::Repairs => &repairs::EXPERIMENTS,
         Drill::Splits => &[splits::EXPERIMENT],
         Drill::Stalls => &stalls::EXPERIMENTS,
         Drill::Succession => &succession::EXPERIMENTS,
@@ -189,7 +191,7 @@ pub(crate) fn weight(drill: Drill) -> u64 {
         if drill == Drill::Budgets { budgets::WORKLOADS.len() } else { experiments(drill).len() };
     // Each seed gives these drills other requests and faults.
     let extra = match drill {
-        Drill::Components => forms,
+        Drill::Components | Drill::Repairs => forms,
         Drill::Deadlines | Drill::Installation | Drill::Interruptions | Drill::Splits => 2,
         Drill::Moments => 1,
         _ => 0,

@@ -1,0 +1,86 @@
+//! Checks that members with lost or damaged data rejoin, and that their forgotten promises no longer matter.
+
+use std::time::Duration;
+
+use detcd_node::observer::Observation;
+use openraft_rt::AsyncRuntime;
+use sim::SimRuntime;
+use sim::cluster::Record;
+
+use super::liveness::Liveness;
+use crate::run::cluster::members::Members;
+use crate::run::faults::fault_log::{FaultRecord, Outage};
+
+const POLL: Duration = Duration::from_millis(100);
+
+impl Liveness {
+    /// Starts the stopped members as a supervisor would, and waits until they serve.
+    pub(crate) async fn rejoins(&self, deadline: Duration) -> Option<()> {
+        let members = &self.members;
+        loop {
+            note(members);
+            let mut waiting: Vec<usize> = members.all().collect();
+            waiting.retain(|it| {
+                !members.status(*it).is_removed() && members.cluster.look(*it, 0).is_none()
+            });
+            waiting.iter().for_each(|member| members.processes.restart(*member));
+            // A member stays down if it could not notice its loss.
+            waiting.retain(|member| members.is_up(*member));
+            if waiting.is_empty() {
+                return Some(());
+            }
+            if self.world.true_time() >= deadline {
+                return self
+                    .missed("liveness: rejoin", format!("the members {waiting:?} do not serve"));
+            }
+            SimRuntime::sleep(POLL).await;
+        }
+    }
+}
+
+/// Counts the members that serve again as intact, so that the next one may lose its disk.
+pub(crate) fn note(members: &Members) {
+    for member in members.all().filter(|it| !members.roster.has_successor(*it)) {
+        if members.is_up(member) && members.cluster.look(member, 0).is_some() {
+            members.disks.has_rejoined(member);
+        }
+    }
+}
+
+/// Whether the member starts with an applied entry that was created after its last part in Raft.
+pub(crate) fn is_fresh(start: &Record, records: &[Record]) -> bool {
+    let Observation::Started { applied, last_term: term, vote, .. } = start.observation else {
+        return false;
+    };
+    let is_promise = |it: &&Record| {
+        use Observation::{Acknowledged, Appended, Voted};
+        it.member == start.member
+            && it.time < start.time
+            && matches!(it.observation, Appended { .. } | Voted { .. } | Acknowledged { .. })
+    };
+    let is_creation = |it: &&Record| matches!(it.observation, Observation::Appended { last, last_term, .. } if last >= applied && last_term == term);
+    let time = |record: &Record| record.time;
+    vote.is_some_and(|vote| vote.term >= term)
+        && records.iter().find(is_creation).map(time) > records.iter().rfind(is_promise).map(time)
+}
+
+/// The first start after a lost disk whose state is not [fresh](is_fresh). `COMMITTED_KEPT` judges an empty log.
+pub(crate) fn first_stale(
+    records: &[Record],
+    faults: &[FaultRecord],
+) -> Option<(Duration, String)> {
+    faults.iter().find_map(|fault| {
+        let member = fault.member.filter(|_| fault.outage == Some(Outage::DiskLoss))?;
+        let mut later = records.iter().filter(|it| it.member == member && it.time > fault.from);
+        let start = later.find(|it| matches!(it.observation, Observation::Started { .. }))?;
+        let has_state = matches!(start.observation, Observation::Started { applied: 1.., .. });
+        (has_state && !is_fresh(start, records)).then(|| {
+            (
+                start.time,
+                format!(
+                    "member {member} rejoins without a vote, or with a state from before its loss"
+                ),
+            )
+        })
+    })
+}
