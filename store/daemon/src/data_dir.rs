@@ -125,6 +125,8 @@ impl DataDir {
         let has_database = names.iter().any(|name| name == storage::STATE_FILE);
         let is_rejoining = names.iter().any(|name| repair::Marker::parse(name).is_some());
         let member = self.member();
+        let if_lost =
+            "if the log is lost and a quorum of other members runs, move the data directory away";
         let problem = match &self.wal {
             Some(wal) if has_log_files(&member) => format!(
                 "the log lies in {}, not in {}: start without --wal-dir, or first move the files \
@@ -133,9 +135,12 @@ impl DataDir {
                 wal.display()
             ),
             _ if has_log || !has_database || is_rejoining => return Ok(()),
-            Some(wal) => format!("its log is not in {}: correct --wal-dir", wal.display()),
-            None => "its log is missing: if the member was started with --wal-dir, set it again"
-                .to_owned(),
+            Some(wal) => {
+                format!("its log is not in {}: correct --wal-dir; {if_lost}", wal.display())
+            }
+            None => format!(
+                "its log is missing: if the member was started with --wal-dir, set it again; {if_lost}"
+            ),
         };
         Err(io::Error::other(problem))
     }

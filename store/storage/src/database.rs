@@ -266,7 +266,7 @@ impl Database {
             Root::Redb(_) => Ok(None),
         })?;
         match stored.map_or(Ok(()), |manifest| manifest?.records().map(drop)) {
-            Err(error @ Error::Damaged { .. }) if self.registry.source.get().is_some() => {
+            Err(error) if error.is_damage() && self.registry.source.get().is_some() => {
                 tracing::warn!(%error, "writing the damaged manifest anew");
                 self.rewrite_root(Format::Segments).map_err(|_| error)
             }

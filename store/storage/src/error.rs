@@ -71,6 +71,11 @@ impl Error {
             && self.repairable().is_none()
     }
 
+    /// Whether stored data is wrong or unreadable.
+    pub(super) fn is_damage(&self) -> bool {
+        matches!(self, Self::Damaged { .. } | Self::Io { operation: "read", .. })
+    }
+
     /// The damage after whose repair the failed step can be repeated.
     pub(super) fn repairable(&self) -> Option<&Damage> {
         let Self::Io { source, .. } = self else { return None };

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::future::ready;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,6 +23,8 @@ use super::last_applied::LastApplied;
 use super::shared::Shared;
 
 const PAUSE: Duration = Duration::from_millis(200);
+/// The first answer waits this long for a second one, because a fingerprint does not cover the values.
+const COMPARISON_WAIT: Duration = Duration::from_millis(100);
 /// Other members may lag, or may not have committed the rows yet.
 const ATTEMPTS_MAX: u32 = 15;
 
@@ -41,7 +44,7 @@ pub trait RowSource: Debug + Send + Sync {
 
 enum Attempt {
     Patched,
-    /// All other members, or a majority of the cluster, have answered without the rows.
+    /// All other members, or a majority of the cluster, have answered without the rows, or with different rows.
     Missing,
     Unanswered,
 }
@@ -99,11 +102,9 @@ impl<R: Runtime> Shared<R> {
                     self.registry.wake.notify_one();
                     return Ok(());
                 };
-                let _fetching = self.fetching.lock().await;
-                if damage.segment.has_patch(at) {
+                if !self.fetch(&damage, at).await? {
                     return Ok(());
                 }
-                self.fetch(&damage, at).await?;
                 tracing::warn!(%error, "repaired a damaged block from other members");
                 self.meter.repaired_blocks.inc();
                 self.registry.wake.notify_one();
@@ -118,16 +119,21 @@ impl<R: Runtime> Shared<R> {
         })
     }
 
-    async fn fetch(&self, damage: &Damage, at: usize) -> Result<(), Error> {
+    /// Returns false if another step has fetched the block meanwhile.
+    async fn fetch(&self, damage: &Damage, at: usize) -> Result<bool, Error> {
         let (mut attempts, mut warnings) = (0, Throttle::<R>::default());
         while attempts < ATTEMPTS_MAX {
+            let fetching = self.fetching.lock().await;
+            if damage.segment.has_patch(at) {
+                return Ok(false);
+            }
             self.check_running()?;
             let answers = self.ask(&damage.segment.revisions_of(at))?;
             if answers.is_empty() {
                 break;
             }
-            match attempt(&damage.segment, at, answers).await {
-                Attempt::Patched => return Ok(()),
+            match attempt::<R>(&damage.segment, at, answers).await {
+                Attempt::Patched => return Ok(true),
                 Attempt::Missing => attempts += 1,
                 Attempt::Unanswered if warnings.is_due() => tracing::warn!(
                     error = %damage.beyond_repair(),
@@ -135,6 +141,7 @@ impl<R: Runtime> Shared<R> {
                 ),
                 Attempt::Unanswered => {}
             }
+            drop(fetching);
             R::sleep(PAUSE).await;
         }
         self.note(Err(damage.beyond_repair()))
@@ -149,24 +156,24 @@ impl<R: Runtime> Shared<R> {
     }
 }
 
-async fn attempt(segment: &Segment, at: usize, answers: Vec<Answer>) -> Attempt {
+async fn attempt<R: Runtime>(segment: &Segment, at: usize, answers: Vec<Answer>) -> Attempt {
     let (others, range) = (answers.len(), segment.revisions_of(at));
-    let (mut answers, mut answered) = (FuturesUnordered::from_iter(answers), 0);
+    let mut answers = FuturesUnordered::from_iter(answers).filter_map(ready).fuse();
     // Each member may have lost a part of the rows itself.
-    let mut all = BTreeMap::new();
-    while let Some(answer) = answers.next().await {
-        let Some(copies) = answer else { continue };
-        let copies = copies.into_iter().filter(|it| range.contains(&it.revision));
-        let own: BTreeMap<_, _> = copies.map(|it| (it.revision, it)).collect();
-        all.extend(own.clone());
-        if segment.try_patch(at, &own) || segment.try_patch(at, &all) {
+    let (mut lists, mut all) = (Vec::new(), BTreeMap::<_, RowCopy>::new());
+    while let Some(first) = answers.next().await {
+        let second = R::timeout(COMPARISON_WAIT, answers.next()).await.ok().flatten();
+        for mut copies in [first].into_iter().chain(second) {
+            copies.retain(|it| range.contains(&it.revision));
+            if copies.iter().any(|it| all.entry(it.revision).or_insert(it.clone()).row != it.row) {
+                return Attempt::Missing;
+            }
+            lists.push(copies.into_iter().map(|it| (it.revision, it)).collect());
+        }
+        if lists.iter().chain([&all]).any(|list| segment.try_patch(at, list)) {
             return Attempt::Patched;
         }
-        answered += 1;
     }
-    if answered == others || 2 * answered > others + 1 {
-        Attempt::Missing
-    } else {
-        Attempt::Unanswered
-    }
+    let is_final = lists.len() == others || 2 * lists.len() > others + 1;
+    if is_final { Attempt::Missing } else { Attempt::Unanswered }
 }

@@ -168,7 +168,7 @@ impl<R: Runtime> Shared<R> {
         let state = self.state();
         let first = state.progress.send_if_modified(|progress| {
             let first = progress.failed.is_none();
-            progress.is_damaged |= first && matches!(error, Error::Damaged { .. });
+            progress.is_damaged |= first && error.is_damage();
             progress.failed.get_or_insert(Arc::clone(&reason));
             first
         });

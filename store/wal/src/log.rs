@@ -244,13 +244,13 @@ impl<R: Runtime> Log<R> {
         };
         let read =
             if plan.is_cached() { plan.fetch() } else { R::blocking(move || plan.fetch()).await };
-        if let Err(Error::Corrupt { .. }) = read {
+        if let Err(Error::Corrupt { .. } | Error::Io { .. }) = read {
             self.handle.is_damaged.store(true, Ordering::Relaxed);
         }
         read
     }
 
-    /// Whether a read has found a damaged entry.
+    /// Whether a read has found a damaged or unreadable entry.
     pub fn is_damaged(&self) -> bool {
         self.handle.is_damaged.load(Ordering::Relaxed)
     }

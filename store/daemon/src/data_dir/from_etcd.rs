@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use detcd_node::config::Config;
+use detcd_node::repair::Marker;
 use detcd_node::runtime::tokio::{ReadOnlyDirectory, TokioRuntime, write_etcd_marks};
 use detcd_node::runtime::{Disk, Runtime as _};
 use detcd_node::takeover::{self, Checked, Folders, TakeoverError};
@@ -51,7 +52,9 @@ pub(super) async fn take_over(
 }
 
 fn has_own_data(disk: &dyn Disk) -> io::Result<bool> {
-    Ok(disk.list()?.iter().any(|name| wal::is_segment(name) || name == storage::STATE_FILE))
+    Ok(disk.list()?.iter().any(|name| {
+        wal::is_segment(name) || name == storage::STATE_FILE || Marker::parse(name).is_some()
+    }))
 }
 
 /// Marks a directory of an earlier release, in which etcd may have been started by mistake.

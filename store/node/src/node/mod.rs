@@ -195,7 +195,8 @@ impl<R: Runtime> Node<R> {
 
     async fn failure_or_divergence(&self) -> String {
         let failure = Box::pin(failure(&self.raft, &self.log, &self.storage));
-        if !self.replica.config().self_repair {
+        // A restart with `--force-new-cluster` would split a cluster that has grown again.
+        if !repair::is_enabled(&self.replica.config()) {
             return failure.await;
         }
         let (reason, stage) =

@@ -96,7 +96,7 @@ impl Gateway {
         let mut client = client(member).await?;
         let response =
             client.server_streaming(request, method.path(), Codec::new(method.output())).await?;
-        responses::message(response, account).await
+        responses::message::<R>(response, account).await
     }
 
     /// Calls a method whose response is a stream.

@@ -3,9 +3,11 @@
 use axum::http::{HeaderValue, Response, StatusCode, header};
 use bytes::Bytes;
 use detcd_budget::Account;
+use detcd_runtime::Runtime;
 use futures_util::{StreamExt, stream};
 use http_body::Frame;
 use http_body_util::StreamBody;
+use prost::Message;
 use prost_reflect::DynamicMessage;
 use serde_json::json;
 use tokio::sync::OwnedSemaphorePermit;
@@ -17,8 +19,30 @@ use super::{json, metadata};
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 
+/// A larger message is not converted on a thread that also sends heartbeats.
+const INLINE_BYTES_MAX: usize = 16 << 10;
+
+/// Runs the conversion of a message of `bytes` bytes. A large one takes the client's turn in a task of its own,
+/// because a client that stops reading must not keep that turn.
+async fn convert<R: Runtime, T: Send + 'static>(
+    bytes: usize,
+    account: &Account,
+    work: impl FnOnce() -> Result<T, Status> + Send + 'static,
+) -> Result<T, Status> {
+    if bytes <= INLINE_BYTES_MAX {
+        return work();
+    }
+    let account = account.clone();
+    let converting = R::spawn(async move {
+        let _charge = account.response(bytes);
+        let _turn = account.read_turn(bytes).await;
+        R::blocking(work).await
+    });
+    converting.await.map_err(|error| Status::internal(error.to_string()))?
+}
+
 /// Returns the response of a unary method, which arrives in [parts](super::parts).
-pub(super) async fn message(
+pub(super) async fn message<R: Runtime>(
     response: tonic::Response<Streaming<DynamicMessage>>,
     account: Account,
 ) -> Result<Response<Body>, Status> {
@@ -27,20 +51,23 @@ pub(super) async fn message(
         parts.message().await?.ok_or_else(|| Status::internal("the response has no message"))?;
     let body = match parts.message().await? {
         None => {
-            Body::new(http_body_util::Full::new(account.until_sent(json::write(&first)?.into())))
+            let text =
+                convert::<R, _>(first.encoded_len(), &account, move || json::write(&first)).await?;
+            Body::new(http_body_util::Full::new(account.until_sent(text.into())))
         }
         Some(second) => {
             let parts = stream::iter([Ok(first), Ok(second)]).chain(parts);
-            let mut joiner = Joiner::default();
-            Body::new(StreamBody::new(parts.map(Some).chain(stream::iter([None])).map(
-                move |part| {
-                    let text = match part {
-                        Some(part) => joiner.push(&part?)?,
-                        None => joiner.end().into(),
-                    };
-                    Ok::<_, Status>(Frame::data(account.until_sent(text)))
-                },
-            )))
+            let start = Some((parts, Joiner::default(), account));
+            Body::new(StreamBody::new(stream::try_unfold(start, |rest| async move {
+                let Some((mut parts, mut joiner, account)) = rest else { return Ok(None) };
+                let Some(part) = parts.next().await.transpose()? else {
+                    return Ok(Some((Frame::data(joiner.end().into()), None)));
+                };
+                let (bytes, payer) = (part.encoded_len(), account.clone());
+                let work = move || Ok((payer.until_sent(joiner.push(&part)?), joiner));
+                let (text, joiner) = convert::<R, _>(bytes, &account, work).await?;
+                Ok::<_, Status>(Some((Frame::data(text), Some((parts, joiner, account)))))
+            })))
         }
     };
     let mut answer = Response::new(body);

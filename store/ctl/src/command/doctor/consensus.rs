@@ -28,7 +28,9 @@ pub(super) fn members(facts: &Facts) -> Check {
         match seen.reading.as_ref().map(|reading| &reading.read) {
             Err(reason) if facts.is_connected_to_leader(id) => {
                 let text = format!("{name} is connected to the leader, but not to here: {reason}");
-                check.warn(text, "Add an address at which you reach it to --endpoints.");
+                let advice = "Add an address at which you reach it to --endpoints. If its log says \
+                              that it waits for a repair, it serves no client until then.";
+                check.warn(text, advice);
             }
             Err(reason) => {
                 let advice = "Check on its machine whether it runs, and read its log. If it runs, \
@@ -71,7 +73,9 @@ pub(super) fn quorum(facts: &Facts) -> Check {
         check.fail("no linearizable read succeeds from here", advice);
     } else if serving == 0 {
         let advice = "Start the missing members or repair the network. Members that do not answer \
-                      here may still have a quorum among themselves, so check on their machines.";
+                      here may still have a quorum among themselves, so check on their machines. \
+                      A member that has lost its data cannot help, and repairs itself only beside a \
+                      quorum; see \"Self-repair\" in the manual.";
         let text = format!(
             "no quorum at the members that answer; it needs {needed} of {}",
             counted(voters, "voter")

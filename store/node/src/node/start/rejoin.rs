@@ -67,7 +67,13 @@ pub(super) async fn after<R: Runtime>(
         _ => error.to_string(),
     };
     tracing::warn!(reason, "waiting for the leader to repair this member");
-    match wait::<R>(ids, is_damaged, config, environment).await? {
+    // A failed read may succeed later, and a member with the rows of a damaged block may return.
+    let may_retry = is_damaged
+        || matches!(
+            error,
+            StartError::Log(wal::Error::Io { .. }) | StartError::Storage(storage::Error::Io { .. })
+        );
+    match wait::<R>(ids, may_retry, config, environment).await? {
         Outcome::Rejoined => Ok(true),
         Outcome::Retry => Ok(false),
         Outcome::Impossible => Err(error),
@@ -81,6 +87,8 @@ fn is_loss(error: &StartError) -> bool {
         error,
         StartError::Log(wal::Error::Corrupt { .. } | wal::Error::Missing { .. })
             | StartError::Storage(storage::Error::Damaged { .. })
+            | StartError::Log(wal::Error::Io { operation: "read", .. })
+            | StartError::Storage(storage::Error::Io { operation: "read", .. })
             | StartError::DatabaseLost { .. }
             | StartError::LogLost { .. }
             | StartError::Bootstrap(BootstrapError::AlreadyBootstrapped { .. })
