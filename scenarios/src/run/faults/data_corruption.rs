@@ -4,7 +4,7 @@
 //! [`super::misdirected_writes`] redirects a member's next write, so the new data is also missing at its intended
 //! offset.
 //!
-//! A member that detects damage must stop or refuse to start. The run treats a damaged member as lost, even before the
+//! A member that detects damage must stop or repair itself. The run treats a damaged member as lost, even before the
 //! member notices. It damages only as many members as the cluster can lose, so a quorum keeps all acknowledged data.
 //! This is the rule of TigerBeetle's fault atlas, adapted to a log that is not repaired from other members.
 

@@ -191,7 +191,7 @@ pub(crate) fn weight(drill: Drill) -> u64 {
         if drill == Drill::Budgets { budgets::WORKLOADS.len() } else { experiments(drill).len() };
     // Each seed gives these drills other requests and faults.
     let extra = match drill {
-        Drill::Components | Drill::Repairs => forms,
+        Drill::Components | Drill::Repairs | Drill::Overload => forms,
         Drill::Deadlines | Drill::Installation | Drill::Interruptions | Drill::Splits => 2,
         Drill::Moments => 1,
         _ => 0,
