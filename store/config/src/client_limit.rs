@@ -39,13 +39,10 @@ fn parse(text: &str) -> Result<ClientLimit, String> {
     };
     let mut limit = ClientLimit { subject, bytes: None, keys: None, rate: None };
     for (name, value) in words {
-        let field = match (name, &limit.subject) {
-            ("bytes" | "keys", LimitSubject::User(_)) => {
-                return Err(format!("keys have no owner; limit the {name} of the user's prefixes"));
-            }
-            ("bytes", _) => &mut limit.bytes,
-            ("keys", _) => &mut limit.keys,
-            ("rate", _) => &mut limit.rate,
+        let field = match name {
+            "bytes" => &mut limit.bytes,
+            "keys" => &mut limit.keys,
+            "rate" => &mut limit.rate,
             _ => {
                 return Err(format!(
                     "{name:?} is not bytes, keys or rate; commas separate entries"
@@ -98,7 +95,7 @@ mod tests {
 
     #[test]
     fn a_limit_is_printed_as_it_is_parsed() {
-        for text in ["prefix=/a=b/ bytes=9 keys=0 rate=3", "user=ann rate=1"] {
+        for text in ["prefix=/a=b/ bytes=9 keys=0 rate=3", "user=ann keys=2 rate=1"] {
             assert_eq!(parse(&text.replace(' ', " \t")).unwrap().to_string(), text);
         }
     }
@@ -113,7 +110,6 @@ mod tests {
             ("prefix=/a keys=-1", "whole number"),
             ("prefix=/a keys=1 keys=2", "twice"),
             ("prefix=/a keys=1 prefix=/b", "commas"),
-            ("user=ann keys=1", "no owner"),
         ] {
             assert!(parse(text).unwrap_err().contains(expected), "{text}");
         }

@@ -16,6 +16,7 @@ use detcd_api::etcdserverpb::{
     MoveLeaderRequest, MoveLeaderResponse, SnapshotRequest, SnapshotResponse, StatusRequest,
     StatusResponse,
 };
+use detcd_budget::Account;
 use detcd_config::version;
 use detcd_convert as convert;
 use detcd_machine::{Alarm, ClusterCommand, Command, Outcome, Requester, Version};
@@ -31,6 +32,8 @@ use crate::RpcResult;
 
 /// Maximum number of database bytes in one message of a snapshot.
 const SNAPSHOT_PIECE_BYTES_MAX: usize = 32 << 10;
+/// A snapshot holds two chunks of rows, and the pages that are built from them.
+const SNAPSHOT_MEMORY_BYTES: usize = 1 << 20;
 /// Each running hash takes a thread and its buffers.
 const HASHES_MAX: usize = 2;
 
@@ -149,12 +152,15 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
 
     /// Streams a snapshot as an etcd database file.
     async fn snapshot(&self, request: Request<SnapshotRequest>) -> RpcResult<Self::SnapshotStream> {
+        let mut charge = request.extensions().get().map(Account::result).unwrap_or_default();
+        // A backup must not fail for careless readers, and only a few snapshots run at a time.
+        charge.set(SNAPSHOT_MEMORY_BYTES);
         let file = self.replica.snapshot_file().await.map_err(error_mapping::unavailable)?;
         let file = without_keys::if_asked(file, &request);
         // The guard has checked the headers, but a client can send the message much later, when its token has ended.
         let headers = request.into_parts().0.into_headers();
         identity::admit(&self.replica, "/etcdserverpb.Maintenance/Snapshot", &headers).await?;
-        let pieces = stream::try_unfold(file, |mut file| async move {
+        let pieces = stream::try_unfold((file, charge), |(mut file, charge)| async move {
             let piece =
                 file.next(SNAPSHOT_PIECE_BYTES_MAX).await.map_err(error_mapping::unavailable)?;
             let response = piece.map(|piece| SnapshotResponse {
@@ -163,7 +169,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
                 blob: piece.bytes,
                 version: file.storage_version.clone(),
             });
-            Ok(response.map(|response| (response, file)))
+            Ok(response.map(|response| (response, (file, charge))))
         });
         Ok(Response::new(Box::pin(pieces)))
     }

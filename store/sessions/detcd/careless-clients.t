@@ -35,7 +35,7 @@ A range of any size arrives, also through the gateway. A sort by value needs all
 
 A user's rate leaves other users alone. A restarted member counts the existing bytes.
 
-  $ start etcd etcd --bcrypt-cost 4 --client-limits 'user=ann rate=0,prefix=/large/ bytes=40500000' && ready etcd
+  $ start etcd etcd --bcrypt-cost 4 --client-limits 'user=ann rate=0,user=bob keys=3,prefix=/large/ bytes=40500000' && ready etcd
   $ try put /large/more <value && try put /large/more small
   prefix=/large/ is limited to 40500000 bytes; delete keys, or raise --client-limits
   OK
@@ -46,4 +46,15 @@ A user's rate leaves other users alone. A restarted member counts the existing b
   value
   $ curl -s 127.0.0.1:2379/metrics | grep -o 'client="user.*}'
   client="user ann",reason="limit"}
+
+A user's keys are those that the user may write.
+
+  $ root() { etcdctl --user root:pw "$@" >/dev/null; }
+  $ root user add bob:pw && root role add staff && root user grant-role bob staff
+  $ for prefix in /team/ /bob/; do root role grant-permission staff --prefix write $prefix; done
+  $ for key in /bob/1 /bob/2; do try --user bob:pw put $key value; done
+  OK
+  user=bob is limited to 3 keys; delete keys, or raise --client-limits
+  $ root role revoke-permission staff --prefix /team/ && try --user bob:pw put /bob/2 value
+  OK
   $ stop etcd

@@ -1,4 +1,4 @@
-//! Counts the current keys below a prefix, and the bytes of those keys and their values.
+//! Counts the current keys below a prefix or in another range, and the bytes of those keys and their values.
 //!
 //! The index has no sizes. So the first count reads all values, and later counts follow the history.
 
@@ -8,6 +8,8 @@ use detcd_machine::{Chunk, EventKind, Range, RangeReader, Revision, Row};
 use detcd_runtime::Runtime;
 
 use super::{KeyValues, ReadError, State};
+
+const NO_END: &[u8] = &[0];
 
 /// A count that survives the cancellation of its update, so that impatient clients still complete it.
 #[derive(Debug)]
@@ -28,13 +30,10 @@ struct Count {
 }
 
 impl PrefixUsage {
-    /// The prefix must not be empty.
-    pub fn new(prefix: &str) -> Self {
-        let (key, mut end) =
-            (Bytes::copy_from_slice(prefix.as_bytes()), prefix.as_bytes().to_vec());
-        // UTF-8 has no byte 255.
-        end.last_mut().into_iter().for_each(|last| *last += 1);
-        Self { range: Range { key, range_end: end.into(), ..Range::default() }, count: None }
+    /// `None` means that the range has no end.
+    pub fn new(start: Bytes, end: Option<Bytes>) -> Self {
+        let range_end = end.unwrap_or(Bytes::from_static(NO_END));
+        Self { range: Range { key: start, range_end, ..Range::default() }, count: None }
     }
 
     pub async fn keys<R: Runtime>(&self, state: &State<R>) -> Result<i64, ReadError> {
@@ -67,7 +66,7 @@ impl PrefixUsage {
             if count.reader.is_none() && count.unread.is_empty() && count.revision >= revision {
                 return Ok(count.bytes);
             }
-            if !count.step(state, &self.range.key).await? {
+            if !count.step(state, &self.range).await? {
                 self.count = None;
             }
         }
@@ -79,7 +78,7 @@ impl Count {
     async fn step<R: Runtime>(
         &mut self,
         state: &State<R>,
-        prefix: &[u8],
+        Range { key: start, range_end: end, .. }: &Range,
     ) -> Result<bool, ReadError> {
         let sizes = state.sizes();
         if !self.unread.is_empty() {
@@ -103,7 +102,9 @@ impl Count {
             let is_whole = state.with_machine(|it| it.compact_revision()) <= self.revision;
             let (Ok(batch), true) = (batch, is_whole) else { return Ok(false) };
             let events = batch.revisions.into_iter().flat_map(|(_, events)| events);
-            for event in events.filter(|event| event.kv.key.starts_with(prefix)) {
+            for event in events
+                .filter(|event| event.kv.key >= start && (end == NO_END || event.kv.key < end))
+            {
                 self.unread.extend(event.prev);
                 if event.kind == EventKind::Put {
                     self.bytes += size(&Row::Value(event.kv));

@@ -1,7 +1,7 @@
 //! Reads the history for a stream, within the memory and the turns of its client.
 
 use detcd_budget::{Account, Charge};
-use detcd_machine::{EventKind, KeyValue};
+use detcd_machine::KeyValue;
 
 use super::catch_up::Reading;
 use super::history::{Batch, HistoryError};
@@ -21,23 +21,22 @@ pub(super) async fn read(
     let mut batch =
         hub.history().events(from, to, limits.batch_revisions_max, limits.batch_bytes_max).await?;
     if wants_previous {
-        limit_deleted_values(&hub, &mut batch).await;
+        limit_previous_values(&hub, &mut batch, from).await;
     }
     let events = batch.revisions.iter().flat_map(|(_, events)| events);
     let charge = account.response(events.map(|event| size(&event.kv)).sum());
     Ok((batch, charge))
 }
 
-/// Shortens a batch whose deletions bring large previous values. The size of a batch does not include those.
-async fn limit_deleted_values(hub: &Hub, batch: &mut Batch) {
+/// Shortens a batch whose events bring large previous values. Its size includes only the values since `from`.
+async fn limit_previous_values(hub: &Hub, batch: &mut Batch, from: i64) {
     let mut bytes = 0;
     for end in (MEASURED_REVISIONS..batch.revisions.len()).step_by(MEASURED_REVISIONS) {
         let events = batch.revisions[end - MEASURED_REVISIONS..end].iter().flat_map(|it| &it.1);
-        let deleted: Vec<_> =
-            events.filter(|it| it.kind == EventKind::Delete).filter_map(|it| it.prev).collect();
-        if !deleted.is_empty() {
+        let older: Vec<_> = events.filter_map(|it| it.prev).filter(|it| it.main < from).collect();
+        if !older.is_empty() {
             // Sending the events reports an error.
-            let values = hub.history().previous(deleted).await.unwrap_or_default();
+            let values = hub.history().previous(older).await.unwrap_or_default();
             bytes += values.values().map(|kv| size(kv)).sum::<usize>();
         }
         if bytes > hub.limits().batch_bytes_max {

@@ -3,6 +3,7 @@
 //! Like the database's quota, the limits are checked by the member that receives a request, before it is proposed. So
 //! they need no replicated state, and members may have different settings during a change.
 
+mod key_ranges;
 mod rate;
 mod size;
 

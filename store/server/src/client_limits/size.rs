@@ -1,4 +1,4 @@
-//! Limits the keys and bytes below one prefix.
+//! Limits the keys and bytes of one prefix or user.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,12 +11,16 @@ use detcd_runtime::Runtime;
 use detcd_state::{PrefixUsage, ReadError, State};
 use tokio::sync::Mutex;
 
-#[derive(Debug)]
+use super::key_ranges::{self, KeyRange};
+
+#[derive(Debug, Default)]
 pub(super) struct Size {
-    prefix: String,
-    usage: Mutex<PrefixUsage>,
+    usage: Mutex<Usage>,
     in_flight: Arc<InFlight>,
 }
+
+#[derive(Debug, Default)]
+struct Usage(BTreeMap<KeyRange, PrefixUsage>);
 
 /// The growth by the admitted writes that this member has not applied yet.
 #[derive(Debug, Default)]
@@ -35,12 +39,7 @@ pub(crate) struct Growth {
 
 impl Size {
     pub(super) fn of(limit: &ClientLimit) -> Option<Self> {
-        let (LimitSubject::Prefix(prefix), Some(_)) = (&limit.subject, limit.keys.or(limit.bytes))
-        else {
-            return None;
-        };
-        let usage = Mutex::new(PrefixUsage::new(prefix));
-        Some(Self { prefix: prefix.clone(), usage, in_flight: Arc::default() })
+        limit.keys.or(limit.bytes).map(|_| Self::default())
     }
 
     /// The inner error names the exceeded limit. A write that adds nothing always passes.
@@ -50,11 +49,12 @@ impl Size {
         limit: &ClientLimit,
         operations: &[&TxnOp],
     ) -> Result<Result<Growth, String>, ReadError> {
-        let (keys, bytes) = self.growth(state, operations).await?;
+        let (keys, bytes) = Self::growth(state, &limit.subject, operations).await?;
         if (keys, bytes) == (0, 0) {
             return Ok(Ok(Growth::default()));
         }
         let (mut usage, in_flight) = (self.usage.lock().await, Arc::clone(&self.in_flight));
+        usage.cover(state.with_machine(|it| key_ranges::of(&limit.subject, it.auth())));
         // The state is read after these sums. A write that ends in between counts twice, but is never missed.
         let all_keys = keys + in_flight.keys.fetch_add(keys, SeqCst);
         let all_bytes = bytes + in_flight.bytes.fetch_add(bytes, SeqCst);
@@ -74,14 +74,18 @@ impl Size {
 
     /// The most keys and bytes that the puts can add, whichever branches run.
     async fn growth<R: Runtime>(
-        &self,
         state: &State<R>,
+        subject: &LimitSubject,
         operations: &[&TxnOp],
     ) -> Result<(i64, i64), ReadError> {
+        let prefix = match subject {
+            LimitSubject::Prefix(prefix) => prefix,
+            LimitSubject::User(_) => "",
+        };
         let mut sizes = BTreeMap::new();
         for op in operations {
             if let TxnOp::Put(put) = op
-                && put.key.starts_with(self.prefix.as_bytes())
+                && put.key.starts_with(prefix.as_bytes())
             {
                 let size = sizes.entry(put.key.clone()).or_insert(0);
                 *size = ((put.key.len() + put.value.len()) as i64).max(*size);
@@ -94,6 +98,32 @@ impl Size {
             bytes += (size - old.unwrap_or(0)).max(0);
         }
         Ok((keys, bytes))
+    }
+}
+
+impl Usage {
+    /// A user's ranges change with the permissions.
+    fn cover(&mut self, ranges: Vec<KeyRange>) {
+        self.0.retain(|range, _| ranges.binary_search(range).is_ok());
+        for range in ranges {
+            self.0.entry(range.clone()).or_insert_with(|| PrefixUsage::new(range.0, range.1));
+        }
+    }
+
+    async fn keys<R: Runtime>(&self, state: &State<R>) -> Result<i64, ReadError> {
+        let mut keys = 0;
+        for range in self.0.values() {
+            keys += range.keys(state).await?;
+        }
+        Ok(keys)
+    }
+
+    async fn bytes<R: Runtime>(&mut self, state: &State<R>) -> Result<i64, ReadError> {
+        let mut bytes = 0;
+        for range in self.0.values_mut() {
+            bytes += range.bytes(state).await?;
+        }
+        Ok(bytes)
     }
 }
 

@@ -125,7 +125,7 @@ impl Gateway {
         let mut client = client(member).await?;
         let codec = Codec::new(method.output());
         let response = client.streaming(request, method.path(), codec).await?;
-        Ok(responses::lines(response, permit, account).await)
+        Ok(responses::lines::<R>(response, permit, account).await)
     }
 }
 

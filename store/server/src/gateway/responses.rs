@@ -2,7 +2,7 @@
 
 use axum::http::{HeaderValue, Response, StatusCode, header};
 use bytes::Bytes;
-use detcd_budget::Account;
+use detcd_budget::{Account, in_own_task};
 use detcd_runtime::Runtime;
 use futures_util::{StreamExt, stream};
 use http_body::Frame;
@@ -33,12 +33,12 @@ async fn convert<R: Runtime, T: Send + 'static>(
         return work();
     }
     let account = account.clone();
-    let converting = R::spawn(async move {
+    let converting = in_own_task::<R, _>(async move {
         let _charge = account.response(bytes);
         let _turn = account.read_turn(bytes).await;
         R::blocking(work).await
     });
-    converting.await.map_err(|error| Status::internal(error.to_string()))?
+    converting.await.ok_or(detcd_api::Error::Stopped)?
 }
 
 /// Returns the response of a unary method, which arrives in [parts](super::parts).
@@ -94,7 +94,7 @@ pub(super) fn refusal(status: &Status) -> Response<Body> {
 /// Streams each message or error as one line of JSON. Holds `permit` until the stream ends.
 ///
 /// The HTTP status depends on whether the stream begins with an error, so this waits for the first message.
-pub(super) async fn lines(
+pub(super) async fn lines<R: Runtime>(
     response: tonic::Response<Streaming<DynamicMessage>>,
     permit: OwnedSemaphorePermit,
     account: Account,
@@ -106,11 +106,13 @@ pub(super) async fn lines(
         Some(Err(status)) => http_status(status.code()),
         _ => StatusCode::OK,
     };
-    let lines = stream::iter(first).chain(messages).map(move |message| {
+    let frames = stream::iter(first).chain(messages).then(move |message| {
         let _permit = &permit;
-        account.until_sent(line(message))
+        let (bytes, account, payer) =
+            (message.as_ref().map_or(0, Message::encoded_len), account.clone(), account.clone());
+        let work = move || Ok(Frame::data(payer.until_sent(line(message))));
+        async move { convert::<R, _>(bytes, &account, work).await }
     });
-    let frames = lines.map(|line| Ok::<_, Status>(Frame::data(line)));
     let mut answer = Response::new(Body::new(StreamBody::new(frames)));
     *answer.status_mut() = status;
     *answer.headers_mut() = headers;
