@@ -39,6 +39,21 @@ The cluster serves while the disruption budget is used up.
   $ etcdctl --endpoints=127.0.0.10:2379 get key --print-value-only
   value
 
+Each pod loses its volume in turn while a client writes. The pods keep their IDs and every acknowledged write.
+
+  $ all=--endpoints=127.0.0.10:2379,127.0.0.11:2379,127.0.0.12:2379
+  $ write() { for i in $(seq 100000); do etcdctl $all put load/$i value && echo load/$i >>acknowledged; done; }
+  $ has_more() { [ "$(wc -l <acknowledged)" -gt "$1" ]; }
+  $ etcdctl $all member list >members && touch acknowledged && start writer write
+  $ for n in $pods; do
+  >   eventually has_more $(($(wc -l <acknowledged) + 10))
+  >   crash etcd-$n && rm -r pod-$n && pod $n && eventually probe readiness $n
+  > done
+  $ stop writer && eventually etcdctl $all member list | diff - members
+  $ for n in $pods; do
+  >   eventually etcdctl --endpoints=127.0.0.1$n:2379 get load/ --prefix --keys-only | sort | comm -13 - <(sort acknowledged)
+  > done
+
 Without a quorum, the readiness probe fails and the liveness probe passes. So Kubernetes sends the member no clients,
 but does not restart it.
 

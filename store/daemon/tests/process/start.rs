@@ -119,7 +119,7 @@ async fn a_restarted_member_keeps_its_id_and_ignores_the_initial_flags() {
 #[tokio::test]
 async fn a_founder_that_lost_its_disk_refuses_to_bootstrap_again() {
     // Without its data, a founding member cannot bootstrap the cluster a second time (K1, K2).
-    let cluster = Cluster::start(BINARY.as_ref(), 3);
+    let cluster = Cluster::start_with(BINARY.as_ref(), 3, &["--self-repair=false"]);
     load::leader::<Typed>(&cluster).await;
     for member in &cluster.members {
         connected(member).await.put(&member.name, "v").await.unwrap();
