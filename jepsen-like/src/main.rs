@@ -3,7 +3,9 @@
 mod cluster;
 mod command;
 mod faults;
+mod percentiles;
 mod tcp;
+mod trials;
 
 fn main() -> std::process::ExitCode {
     command::main()

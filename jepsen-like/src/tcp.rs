@@ -16,13 +16,28 @@ pub(crate) struct TcpWorld {
     began: Instant,
     streams: Streams,
     members: Arc<[String]>,
+    connection: Option<TcpChannel>,
 }
 
 impl TcpWorld {
     /// `members` contains client addresses (`host:port`); the first is member 1. The run starts at the time of this
     /// call.
     pub(crate) fn new(seed: u64, members: Vec<String>) -> Self {
-        Self { began: Instant::now(), streams: Streams::new(seed), members: members.into() }
+        Self {
+            began: Instant::now(),
+            streams: Streams::new(seed),
+            members: members.into(),
+            connection: None,
+        }
+    }
+
+    pub(crate) fn address(&self, member: usize) -> &str {
+        &self.members[member - 1]
+    }
+
+    /// All sessions of the result share `connection`, so its member treats them as one client.
+    pub(crate) fn on_connection(&self, connection: TcpChannel) -> Self {
+        Self { connection: Some(connection), ..self.clone() }
     }
 }
 
@@ -60,6 +75,9 @@ impl World for TcpWorld {
     }
 
     async fn connect(&self, member: usize, limit: Duration, window: u32) -> Option<TcpChannel> {
+        if self.connection.is_some() {
+            return self.connection.clone();
+        }
         let address = self.members.get(member.checked_sub(1)?)?;
         tokio::time::timeout(limit, connect(address, window)).await.ok()?.ok()
     }

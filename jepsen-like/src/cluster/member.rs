@@ -103,6 +103,10 @@ impl Member {
         self.state
     }
 
+    pub(crate) fn data_dir(&self) -> &Path {
+        &self.flags.data_dir
+    }
+
     pub(super) fn address(&self) -> String {
         self.flags.address()
     }

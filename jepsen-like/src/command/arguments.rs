@@ -9,6 +9,7 @@ use scenario_language::Span;
 use super::resource_limits::Limits;
 use crate::cluster::{Server, which};
 use crate::faults::{Abilities, Schedule, draw};
+use crate::trials::{SERVER_FLAGS, Trials};
 
 /// The minimum for `--for`. A shorter run would leave almost no time for faults.
 const LENGTH_MIN: Duration = Duration::from_secs(10);
@@ -69,6 +70,8 @@ pub(super) struct Options {
     #[arg(long, value_name = "FOLDER", default_value = "target/jepsen-reports")]
     report_dir: PathBuf,
     #[command(flatten)]
+    trials: Trials,
+    #[command(flatten)]
     limits: Limits,
 }
 
@@ -92,10 +95,28 @@ pub(super) struct Settings {
     /// The library that steps wall clocks; `None` if the schedule steps none.
     pub(super) clock_library: Option<PathBuf>,
     pub(super) report_dir: PathBuf,
+    pub(super) trials: Trials,
     pub(super) limits: Limits,
 }
 
 impl Options {
+    fn server(&self) -> Result<Server, String> {
+        if self.trials.need_peers() && self.members == 1 {
+            return Err("--damaged-files and --lost-disks need 3 or 5 members".to_owned());
+        }
+        let mut flags = self.server_flags.clone();
+        for default in SERVER_FLAGS.into_iter().filter(|_| self.trials.any()) {
+            if flags.iter().all(|flag| flag.split('=').next() != default.split('=').next()) {
+                flags.push(default.to_owned());
+            }
+        }
+        let server = Server::find(&self.server, &flags).map_err(|it| it.to_string())?;
+        match (self.trials.flags().next(), server.etcd_release()) {
+            (Some(flag), Some(_)) => Err(format!("{flag} works only with detcd")),
+            _ => Ok(server),
+        }
+    }
+
     pub(super) fn settings(self, is_soak: bool) -> Result<Settings, String> {
         if !(LENGTH_MIN..=LENGTH_MAX).contains(&self.length) {
             return Err("--for must be from 10s to 168h".to_owned());
@@ -103,7 +124,7 @@ impl Options {
         if !(ROUND_MIN..=ROUND_MAX).contains(&self.round) {
             return Err("--round must be from 10s to 10m".to_owned());
         }
-        let server = Server::find(&self.server, &self.server_flags).map_err(|it| it.to_string())?;
+        let server = self.server()?;
         let has_tracer = which("strace").is_some();
         if !has_tracer {
             super::complain("strace is not installed: there will be no slow and no failing disks");
@@ -142,6 +163,7 @@ impl Options {
             veteran,
             clock_library,
             report_dir: self.report_dir,
+            trials: self.trials,
             limits: self.limits,
         })
     }

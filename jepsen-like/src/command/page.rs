@@ -24,6 +24,11 @@ pub(super) fn write(settings: &Settings, ran: &Ran) -> io::Result<Verdict> {
     let campaign = record(settings, ran);
     let written = reports::write(&settings.report_dir, &campaign)?;
     std::fs::write(settings.report_dir.join(SCRIPT), &settings.script)?;
+    if settings.trials.any() {
+        for (name, value) in statistics(ran) {
+            say(&format!("{name}: {value}"));
+        }
+    }
     for run in campaign.runs() {
         print_findings(run);
     }
@@ -72,10 +77,7 @@ fn record(settings: &Settings, ran: &Ran) -> Campaign {
         verdict = Verdict::Inconclusive;
     }
     let command = command(settings);
-    let mut struck: BTreeMap<String, u64> = BTreeMap::new();
-    for injected in &ran.faults {
-        *struck.entry(injected.fault.kind().to_owned()).or_default() += 1;
-    }
+    let struck = struck(ran);
     let kills = ["kill", "kill-all"].iter().filter_map(|kind| struck.get(*kind)).sum();
     let title = if settings.is_soak { "Soak test" } else { "Real cluster under faults" };
     let run = reports::Run {
@@ -86,13 +88,13 @@ fn record(settings: &Settings, ran: &Ran) -> Campaign {
             acknowledged: ran.acknowledged,
             unknown: ran.unknown,
             crashes: kills,
-            faults: ran.faults.len() as u64,
+            faults: struck.values().sum(),
             ..Counts::default()
         },
         wall_us: micros(ran.length),
         replay: command.clone(),
         findings,
-        story: Some(story(settings, ran, &struck)),
+        story: Some(story(settings, ran)),
         struck,
         ..reports::Run::default()
     };
@@ -113,6 +115,21 @@ fn record(settings: &Settings, ran: &Ran) -> Campaign {
     }
 }
 
+/// How often each kind of fault was injected.
+fn struck(ran: &Ran) -> BTreeMap<String, u64> {
+    let mut struck = BTreeMap::new();
+    let scheduled = ran.faults.iter().map(|injected| injected.fault.kind());
+    for kind in scheduled.chain(ran.record.trials.iter().map(|trial| trial.kind)) {
+        *struck.entry(kind.to_owned()).or_default() += 1;
+    }
+    struck
+}
+
+fn statistics(ran: &Ran) -> Vec<(String, String)> {
+    let counts = struck(ran).into_iter().map(|(kind, count)| (kind, grouped(count)));
+    counts.chain(ran.record.statistics()).collect()
+}
+
 /// The command that repeats the test.
 fn command(settings: &Settings) -> String {
     let kind = if settings.is_soak { "soak" } else { "run" };
@@ -127,6 +144,9 @@ fn command(settings: &Settings) -> String {
     );
     if settings.is_soak {
         command.push_str(&format!(" {}", settings.limits.flags()));
+    }
+    for flag in settings.trials.flags() {
+        command.push_str(&format!(" {flag}"));
     }
     for flag in settings.server.flags() {
         command.push_str(&format!(" --server-flag={}", quoted(flag)));
@@ -146,7 +166,7 @@ fn quoted(text: &str) -> String {
     }
 }
 
-fn story(settings: &Settings, ran: &Ran, struck: &BTreeMap<String, u64>) -> Story {
+fn story(settings: &Settings, ran: &Ran) -> Story {
     let end_us = micros(ran.length);
     let mut lanes = vec![Lane {
         group: LaneGroup::Finding,
@@ -158,11 +178,15 @@ fn story(settings: &Settings, ran: &Ran, struck: &BTreeMap<String, u64>) -> Stor
     lanes.push(lane(LaneGroup::Fault, "cluster".to_owned(), links));
     for number in 1..=settings.members {
         let own = ran.faults.iter().filter(|it| it.fault.member() == Some(number));
-        lanes.push(lane(LaneGroup::Member, format!("member {number}"), own));
+        let trials = ran.record.trials.iter().filter(|it| it.member == number);
+        let marks = trials
+            .map(|it| Mark { at_us: micros(it.at), tone: Tone::Fault, title: it.kind.to_owned() })
+            .collect();
+        lanes.push(Lane { marks, ..lane(LaneGroup::Member, format!("member {number}"), own) });
     }
     Story {
         timeline: Timeline { end_us, lanes },
-        statistics: struck.iter().map(|(kind, count)| (kind.clone(), grouped(*count))).collect(),
+        statistics: statistics(ran),
         charts: ran.samples.charts(&settings.limits),
         script: settings.script.clone(),
         ..Story::default()

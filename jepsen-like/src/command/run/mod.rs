@@ -1,6 +1,8 @@
 //! Runs the test as a series of rounds, each with client load and faults. After each round, all faults end, and the
 //! members must serve requests and have the same data.
 
+mod trials;
+
 use std::io;
 use std::time::Duration;
 
@@ -17,6 +19,7 @@ use super::{complain, page, resource_limits, say};
 use crate::cluster::{Cluster, Incident};
 use crate::faults::{Fault, Injector};
 use crate::tcp::TcpWorld;
+use crate::trials::Record;
 
 /// Number of clients, which together send the configured number of requests per second.
 const CLIENTS: u32 = 8;
@@ -33,6 +36,7 @@ pub(super) struct Ran {
     /// One entry for each round whose history could not be checked.
     pub(super) undecided: Vec<Finding>,
     pub(super) faults: Vec<Injected>,
+    pub(super) record: Record,
     pub(super) samples: Samples,
     pub(super) length: Duration,
     pub(super) operations: u64,
@@ -58,6 +62,8 @@ struct Run<'a> {
     injector: Injector,
     load: Option<Rounds<TcpWorld>>,
     recorder: Recorder,
+    world: TcpWorld,
+    record: Record,
     /// Tasks that check finished rounds.
     judging: Vec<JoinHandle<Judged>>,
     started: Instant,
@@ -85,8 +91,9 @@ pub(super) async fn run(settings: &Settings) -> io::Result<Verdict> {
     let clock_library = settings.clock_library.as_deref();
     let cluster = Cluster::start(&settings.server, settings.members, clock_library).await?;
     std::fs::create_dir_all(&settings.report_dir)?;
+    let world = TcpWorld::new(settings.seed, cluster.client_addresses());
     let load = Rounds::new(
-        TcpWorld::new(settings.seed, cluster.client_addresses()),
+        world.clone(),
         Workload {
             clients: CLIENTS as usize,
             pace: Duration::from_secs(1) * CLIENTS / settings.rate,
@@ -103,6 +110,8 @@ pub(super) async fn run(settings: &Settings) -> io::Result<Verdict> {
         signals: signals.clone(),
         recorder: load.recorder(),
         load: Some(load),
+        world,
+        record: Record::default(),
         judging: Vec::new(),
         cluster,
         injector: Injector::new(settings.schedule.clone()),
@@ -133,10 +142,12 @@ pub(super) async fn run(settings: &Settings) -> io::Result<Verdict> {
 impl Run<'_> {
     /// Runs all rounds, or stops after a signal.
     async fn rounds(&mut self) -> io::Result<()> {
-        let Settings { length, round, .. } = *self.settings;
+        let Settings { length, round, trials, .. } = *self.settings;
         let mut start = Duration::ZERO;
         for number in 0_u64.. {
-            if start >= length || self.signals.is_raised() {
+            // The schedule stands still during trials, but their time counts towards the length.
+            let spent = if trials.any() { self.started.elapsed() } else { start };
+            if spent >= length || self.signals.is_raised() {
                 break;
             }
             let end = length.min(start + round);
@@ -152,20 +163,33 @@ impl Run<'_> {
                 self.look()?;
                 sleep(TICK).await;
             }
-            self.inject(start, end).await?;
-            stop.raise();
-            while !round.is_finished() {
-                self.look()?;
-                sleep(TICK).await;
+            let is_sound = !trials.any() || (ready.is_raised() && self.trials(number).await?);
+            if is_sound {
+                self.inject(start, end).await?;
             }
-            let (load, round) = round.await.map_err(io::Error::other)?;
+            stop.raise();
+            let (load, round) = self.attend(round).await?.map_err(io::Error::other)?;
             self.load = Some(load);
             let file = self.settings.report_dir.join(format!("history-{number}.jsonl"));
             self.judging.push(tokio::task::spawn_blocking(move || judge(&round, &file)));
             self.collect(false).await?;
+            if !is_sound {
+                break;
+            }
             start = end;
         }
         self.collect(true).await
+    }
+
+    /// Looks after the members until `work` ends.
+    async fn attend<T>(&mut self, work: impl Future<Output = T>) -> io::Result<T> {
+        let mut work = std::pin::pin!(work);
+        loop {
+            self.look()?;
+            if let Ok(result) = tokio::time::timeout(TICK, &mut work).await {
+                return Ok(result);
+            }
+        }
     }
 
     /// Collects the findings of the rounds that the checkers have finished. If `is_end` is true, also waits for the
@@ -240,7 +264,7 @@ impl Run<'_> {
                 "{} s: {} requests, {} faults, {} findings",
                 now.as_secs(),
                 reports::grouped(operations),
-                self.faults.len(),
+                self.faults.len() + self.record.trials.len(),
                 self.findings.len()
             ));
         }
@@ -282,6 +306,7 @@ impl Run<'_> {
             undecided: self.undecided,
             faults: self.faults,
             samples: self.samples,
+            record: self.record,
             length: self.started.elapsed(),
             operations: tally.operations,
             acknowledged: tally.acknowledged,
