@@ -81,6 +81,9 @@ pub struct GrpcProxy {
     /// Maximum age of a cached serializable read; 0 for no cache
     #[arg(long, default_value = "1s", value_parser = parse_duration)]
     pub cache_ttl: Duration,
+    /// Memory for the cache and the work of clients; 0 for a third of the available memory
+    #[arg(long, default_value_t = 0)]
+    pub memory_budget_bytes: usize,
     /// Maximum request size in bytes
     #[arg(long, default_value_t = SEND_BYTES_DEFAULT)]
     pub max_send_bytes: usize,
@@ -190,6 +193,10 @@ impl GrpcProxy {
         let serves_tls = self.auto_tls || !self.cert_file.is_empty();
         let verifies_clients = !self.trusted_ca_file.is_empty();
         let rules = [
+            (
+                (1..4 << 20).contains(&self.memory_budget_bytes),
+                "--memory-budget-bytes must be 0 or at least 4194304",
+            ),
             (
                 registers != (self.resolver_ttl > 0),
                 "--resolver-prefix and --resolver-ttl must be given together",

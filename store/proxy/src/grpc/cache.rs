@@ -16,7 +16,7 @@ use super::methods;
 use crate::lock;
 
 const ENTRIES_MAX: usize = 2048;
-const BYTES_MAX: usize = 64 << 20;
+pub(super) const BYTES_MAX: usize = 64 << 20;
 const RESPONSE_BYTES_MAX: usize = 4 << 20;
 /// A write to more ranges than this clears the whole cache, which is cheaper than checking every entry for overlap.
 const RANGES_MAX: usize = 256;
@@ -34,6 +34,7 @@ struct Entries {
     tickets: BTreeMap<Key, Ticket>,
     next: u64,
     bytes: usize,
+    bytes_max: usize,
 }
 
 /// A cached read. It is inserted without a response when the read starts, so that a concurrent write can invalidate it.
@@ -61,7 +62,7 @@ impl Entries {
         self.bytes += entry.bytes();
         self.tickets.insert(entry.key.clone(), ticket);
         self.by_age.insert(ticket, entry);
-        while (self.by_age.len() > ENTRIES_MAX || self.bytes > BYTES_MAX)
+        while (self.by_age.len() > ENTRIES_MAX || self.bytes > self.bytes_max)
             && let Some(oldest) = self.by_age.keys().next()
         {
             self.remove(*oldest);
@@ -77,8 +78,8 @@ impl Entries {
 }
 
 impl Cache {
-    pub(super) fn new(ttl: Duration) -> Self {
-        Self { ttl, entries: Mutex::default() }
+    pub(super) fn new(ttl: Duration, bytes_max: usize) -> Self {
+        Self { ttl, entries: Mutex::new(Entries { bytes_max, ..Entries::default() }) }
     }
 
     pub(super) fn is_for(&self, request: &RangeRequest) -> bool {
@@ -200,7 +201,7 @@ mod tests {
 
     #[test]
     fn a_write_invalidates_a_pending_read_and_cached_reads_expire() {
-        let (cache, now) = (Cache::new(TTL), Duration::ZERO);
+        let (cache, now) = (Cache::new(TTL, BYTES_MAX), Duration::ZERO);
         let tickets = [1, 2].map(|key| get(&cache, key, now).unwrap_err());
         drop(cache.change(methods::PUT, &encode(&PutRequest::new("1", ""))));
         for ticket in tickets {
@@ -216,7 +217,7 @@ mod tests {
         for (bytes, count, kept) in
             [(1, 3000, ENTRIES_MAX), (RESPONSE_BYTES_MAX, 20, 15), (RESPONSE_BYTES_MAX + 1, 1, 0)]
         {
-            let (cache, now) = (Cache::new(TTL), Duration::ZERO);
+            let (cache, now) = (Cache::new(TTL, BYTES_MAX), Duration::ZERO);
             for key in 0..count {
                 cache.fill(get(&cache, key, now).unwrap_err(), &vec![0; bytes]);
             }

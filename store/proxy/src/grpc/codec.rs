@@ -5,7 +5,8 @@ use futures_util::stream::BoxStream;
 use prost::Message;
 use tonic::Status;
 
-pub(super) use detcd_transport::Verbatim;
+/// A compression flag and the length precede each message.
+pub(super) const PREFIX_BYTES: usize = 5;
 
 pub(super) type Messages = BoxStream<'static, Result<Bytes, Status>>;
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::{MemberListRequest, MemberListResponse, RangeRequest};
+use detcd_budget::Account;
 use detcd_config::Url;
 use detcd_runtime::Runtime;
 use futures_util::FutureExt as _;
@@ -26,7 +27,7 @@ pub(super) async fn probe<R: Runtime>(link: Arc<Link>) -> Result<(), Failure> {
     let caller = Caller::WITH_LEADER;
     let answer = R::timeout(
         PROBE_LIMIT,
-        link.calls.unary(methods::RANGE, &caller, encode(&request)).boxed(),
+        link.calls.unary(methods::RANGE, &caller, Account::default(), encode(&request)).boxed(),
     )
     .await;
     match answer.map_err(|_| Failure::Refused(Error::Timeout.into()))? {

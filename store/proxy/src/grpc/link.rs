@@ -1,10 +1,12 @@
 //! Connections to one member.
 
 use std::error::Error as _;
+use std::future::{poll_fn, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
 use detcd_api::{Error, MESSAGE_BYTES_MAX};
+use detcd_budget::Account;
 use detcd_config::Url;
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
@@ -13,13 +15,17 @@ use detcd_transport::{self as grpc, Channel, KeepAlive, ServerOptions};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt as _, StreamExt as _};
 use http::Uri;
+use http::header::{CONTENT_TYPE, TE};
 use http::uri::PathAndQuery;
-use tonic::client::Grpc;
-use tonic::{Status, Streaming};
+use tonic::Status;
+use tonic::body::Body;
+use tonic::metadata::GRPC_CONTENT_TYPE;
+use tower_service::Service as _;
 
 use super::caller::Caller;
-use super::codec::Verbatim;
-use super::{methods, nonzero};
+use super::codec::Messages;
+use super::reader::Reader;
+use super::{memory, methods, nonzero, writer};
 use crate::DIAL_LIMIT;
 use crate::flags::GrpcProxy;
 
@@ -111,7 +117,10 @@ impl Connector {
         };
         // Check that the member responds, because the kernel accepts connections even for a frozen process. An error
         // response is good enough.
-        match connection.unary(methods::HEALTH_CHECK, &Caller::default(), Bytes::new()).await {
+        match connection
+            .unary(methods::HEALTH_CHECK, &Caller::default(), Account::default(), Bytes::new())
+            .await
+        {
             Err(Failure::Unsent(reason) | Failure::Lost(reason)) => Err(format!("{url}: {reason}")),
             Ok(_) | Err(Failure::Refused(_)) => Ok(connection),
         }
@@ -137,30 +146,44 @@ impl Connection {
         path: &'static str,
         caller: &Caller,
         requests: BoxStream<'static, Bytes>,
-    ) -> Result<Streaming<Bytes>, Failure> {
-        let mut client = Grpc::with_origin(self.channel.clone(), self.origin.clone())
-            .max_decoding_message_size(self.response_bytes_max);
-        client.ready().await.map_err(|error| Failure::Unsent(error.to_string()))?;
-        let (request, path) = (caller.request(requests), PathAndQuery::from_static(path));
-        Ok(client.streaming(request, path, Verbatim).boxed().await?.into_inner())
+    ) -> Result<Reader, Failure> {
+        let mut channel = self.channel.clone();
+        poll_fn(|task| channel.poll_ready(task))
+            .await
+            .map_err(|error| Failure::Unsent(error.to_string()))?;
+        let mut uri = self.origin.clone().into_parts();
+        uri.path_and_query = Some(PathAndQuery::from_static(path));
+        let (metadata, _, body) = caller.request(writer::request_body(requests)).into_parts();
+        let request =
+            http::Request::post(uri).header(CONTENT_TYPE, GRPC_CONTENT_TYPE).header(TE, "trailers");
+        let mut request = request.body(body).map_err(|error| Failure::Unsent(error.to_string()))?;
+        request.headers_mut().extend(metadata.into_headers());
+        let response =
+            channel.call(request).await.map_err(|error| Failure::Lost(error.to_string()))?;
+        Ok(Reader::of_response(response.map(Body::new), self.response_bytes_max)?)
     }
 
+    /// `account` pays for the response.
     pub(super) async fn unary(
         &self,
         path: &'static str,
         caller: &Caller,
+        account: Account,
         request: Bytes,
     ) -> Result<Bytes, Failure> {
-        let mut responses = self.call(path, caller, stream::iter([request]).boxed()).await?;
+        let reader = self.call(path, caller, stream::iter([request]).boxed()).await?;
+        let mut responses =
+            reader.messages(move |bytes| ready(memory::admit_result(&account, bytes)));
         let response = next_message(&mut responses).await?;
-        responses.trailers().await?;
+        while responses.next().await.transpose()?.is_some() {}
         Ok(response)
     }
 }
 
-pub(super) async fn next_message(responses: &mut Streaming<Bytes>) -> Result<Bytes, Failure> {
+pub(super) async fn next_message(responses: &mut Messages) -> Result<Bytes, Failure> {
     responses
-        .message()
-        .await?
+        .next()
+        .await
+        .transpose()?
         .ok_or_else(|| Failure::Lost("the member has ended the call".to_owned()))
 }

@@ -1,7 +1,7 @@
 //! The proxy's own Prometheus metrics.
 
 use prometheus::core::Collector;
-use prometheus::{IntCounter, IntCounterVec, IntGauge, Opts, Registry, TextEncoder};
+use prometheus::{IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, TextEncoder};
 use tonic::Code;
 
 use super::methods::Method;
@@ -17,6 +17,7 @@ pub(super) struct Meter {
     pub(super) cache_misses: IntGauge,
     pub(super) events_coalescing: IntCounter,
     pub(super) watchers_coalescing: IntGauge,
+    pub(super) memory_used: IntGaugeVec,
     started: IntCounterVec,
     handled: IntCounterVec,
 }
@@ -39,6 +40,8 @@ impl Meter {
             register(&registry, IntCounterVec::new(Opts::new(name, help), labels))
         };
         let events = own("events_coalescing_total", "Copies of events that no member had to send.");
+        let memory =
+            Opts::new("detcd_memory_used_bytes", "Bytes in each pool of the memory budget.");
         Self {
             cache_hits: gauge("cache_hits_total", "Serializable reads that the cache answered."),
             cache_keys: gauge("cache_keys_total", "Reads in the cache."),
@@ -48,6 +51,7 @@ impl Meter {
                 "watchers_coalescing_total",
                 "Watchers that use the watch of another.",
             ),
+            memory_used: register(&registry, IntGaugeVec::new(memory, &["pool"])),
             started: calls("grpc_server_started_total", "Calls that began.", &LABELS[..3]),
             handled: calls("grpc_server_handled_total", "Calls that ended.", &LABELS),
             registry,

@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 use prost_reflect::{DescriptorPool, MethodDescriptor};
 
 pub(super) const RANGE: &str = "/etcdserverpb.KV/Range";
+pub(super) const RANGE_STREAM: &str = "/etcdserverpb.KV/RangeStream";
 pub(super) const PUT: &str = "/etcdserverpb.KV/Put";
 pub(super) const DELETE_RANGE: &str = "/etcdserverpb.KV/DeleteRange";
 pub(super) const TXN: &str = "/etcdserverpb.KV/Txn";
@@ -14,6 +15,9 @@ pub(super) const LEASE_GRANT: &str = "/etcdserverpb.Lease/LeaseGrant";
 pub(super) const LEASE_REVOKE: &str = "/etcdserverpb.Lease/LeaseRevoke";
 pub(super) const LEASE_KEEP_ALIVE: &str = "/etcdserverpb.Lease/LeaseKeepAlive";
 pub(super) const MEMBER_LIST: &str = "/etcdserverpb.Cluster/MemberList";
+pub(super) const STATUS: &str = "/etcdserverpb.Maintenance/Status";
+pub(super) const SNAPSHOT: &str = "/etcdserverpb.Maintenance/Snapshot";
+pub(super) const OBSERVE: &str = "/v3electionpb.Election/Observe";
 pub(super) const HEALTH_CHECK: &str = "/grpc.health.v1.Health/Check";
 
 const PACKAGES: [&str; 4] = ["etcdserverpb", "v3lockpb", "v3electionpb", "grpc.health.v1"];

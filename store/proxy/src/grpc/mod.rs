@@ -9,15 +9,18 @@ mod codec;
 mod endpoint_health;
 mod lease_keep_alive;
 mod link;
+mod memory;
 mod meter;
 mod methods;
 mod namespace;
 mod pages;
+mod reader;
 mod registry;
 mod router;
 mod service;
 mod upstream;
 mod watch;
+mod writer;
 
 use std::sync::Arc;
 
@@ -77,7 +80,8 @@ async fn listen<R: Runtime>(
         let plain = Server::new(
             Handler::new(HttpService { router: router.clone(), serves_calls }),
             options,
-        );
+        )
+        .with_budget(router.budget.clone());
         acceptor.map(|acceptor| plain.secured(acceptor)).unwrap_or(plain)
     };
     let mut metrics_address = None;

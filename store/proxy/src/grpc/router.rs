@@ -4,29 +4,31 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use detcd_api::etcdserverpb::RangeRequest;
+use detcd_budget::{Account, Budget};
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use futures_util::{StreamExt as _, stream};
 use openraft_rt::Instant as _;
 use tonic::Status;
 
-use super::cache::Cache;
+use super::cache::{self, Cache};
 use super::caller::Caller;
 use super::codec::{Messages, decode, encode};
 use super::lease_keep_alive::Renewals;
 use super::meter::Meter;
 use super::methods::{self, Method};
 use super::namespace::Namespace;
-use super::nonzero;
 use super::registry::Registry;
 use super::upstream::Upstream;
 use super::watch::Watches;
+use super::{memory, nonzero};
 use crate::flags::{GrpcProxy, SEND_BYTES_DEFAULT};
 
 pub(super) struct Router<R: Runtime> {
     pub(super) upstream: Arc<Upstream<R>>,
     pub(super) registry: Registry<R>,
     pub(super) meter: Meter,
+    pub(super) budget: Budget,
     pub(super) stop: Stop,
     pub(super) request_bytes_max: usize,
     namespace: Namespace,
@@ -45,9 +47,12 @@ impl<R: Runtime> Router<R> {
     ) -> Self {
         let (meter, namespace) = (Meter::new(), Namespace::new(&flags.namespace));
         let request_bytes_max = nonzero(flags.max_send_bytes).unwrap_or(SEND_BYTES_DEFAULT);
+        let budget_bytes = memory::budget_bytes::<R>(flags.memory_budget_bytes);
+        let cache_bytes = cache::BYTES_MAX.min(budget_bytes / 4);
+        let budget = Budget::new::<R>(budget_bytes - cache_bytes);
         Self {
             registry: Registry::new(flags, host_name, upstream.clone()),
-            cache: Cache::new(flags.cache_ttl),
+            cache: Cache::new(flags.cache_ttl, cache_bytes),
             started: R::Instant::now(),
             renewals: Arc::new(Renewals::new(upstream.clone())),
             watches: Arc::new(Watches::new(
@@ -55,9 +60,11 @@ impl<R: Runtime> Router<R> {
                 namespace.clone(),
                 meter.events_coalescing.clone(),
                 request_bytes_max,
+                budget.account("shared watches"),
             )),
             upstream,
             meter,
+            budget,
             stop,
             request_bytes_max,
             namespace,
@@ -67,6 +74,9 @@ impl<R: Runtime> Router<R> {
     pub(super) fn metrics(&self) -> String {
         self.meter.cache_keys.set(self.cache.len() as i64);
         self.meter.watchers_coalescing.set(self.watches.coalesced() as i64);
+        for usage in self.budget.usage() {
+            self.meter.memory_used.with_label_values(&[usage.pool]).set(usage.used as i64);
+        }
         self.meter.text()
     }
 
@@ -74,10 +84,13 @@ impl<R: Runtime> Router<R> {
         &self,
         method: Method,
         caller: Caller,
+        account: &Account,
         mut requests: Messages,
     ) -> Result<Messages, Status> {
         let request = match method.path {
-            methods::WATCH => return Ok(self.watches.clone().serve(caller, requests)),
+            methods::WATCH => {
+                return Ok(self.watches.clone().serve(caller, account.clone(), requests));
+            }
             methods::LEASE_KEEP_ALIVE => return Ok(self.renewals.clone().serve(caller, requests)),
             _ => requests
                 .next()
@@ -89,8 +102,11 @@ impl<R: Runtime> Router<R> {
         }
         let request = self.namespace.request(method, request)?;
         let responses = match method.descriptor.is_server_streaming() {
-            true => self.upstream.stream(method.path, &caller, &request).await?,
-            false => stream::iter([Ok(self.unary(method.path, &caller, &request).await?)]).boxed(),
+            true => self.upstream.stream(method.path, &caller, account, &request).await?,
+            false => {
+                stream::iter([Ok(self.unary(method.path, &caller, account, &request).await?)])
+                    .boxed()
+            }
         };
         let namespace = self.namespace.clone();
         Ok(responses.map(move |response| namespace.response(method, response?)).boxed())
@@ -100,35 +116,43 @@ impl<R: Runtime> Router<R> {
         &self,
         path: &'static str,
         caller: &Caller,
+        account: &Account,
         request: &Bytes,
     ) -> Result<Bytes, Status> {
         match path {
-            methods::RANGE => self.range(caller, request).await,
+            methods::RANGE => self.range(caller, account, request).await,
             methods::MEMBER_LIST if self.registry.replaces_members() => {
                 Ok(encode(&self.registry.members(caller).await))
             }
             _ => {
                 let _change = self.cache.change(path, request)?;
-                self.upstream.unary(path, caller, request).await
+                self.upstream.unary(path, caller, account, request).await
             }
         }
     }
 
-    async fn range(&self, caller: &Caller, request: &Bytes) -> Result<Bytes, Status> {
-        let range = decode(request.clone())?;
-        let reading = self.upstream.unary(methods::RANGE, caller, request);
+    async fn range(
+        &self,
+        caller: &Caller,
+        account: &Account,
+        request: &Bytes,
+    ) -> Result<Bytes, Status> {
+        // The cache keeps the keys, which must not keep the charge of the request.
+        let range = decode(Bytes::copy_from_slice(request))?;
+        let reading = self.upstream.unary(methods::RANGE, caller, account, request);
         if !self.cache.is_for(&range) {
             return reading.await;
         }
         match self.cache.get(caller, &range, self.started.elapsed()) {
             Ok(response) => {
+                let charge = memory::admit_result(account, response.len())?;
                 // Only a member knows whether the token still has the permission. Counting transfers no values.
                 if caller.has_token() {
                     let count = encode(&RangeRequest { count_only: true, ..range });
-                    self.upstream.unary(methods::RANGE, caller, &count).await?;
+                    self.upstream.unary(methods::RANGE, caller, account, &count).await?;
                 }
                 self.meter.cache_hits.inc();
-                Ok(response)
+                Ok(memory::holding(response, charge))
             }
             Err(ticket) => {
                 self.meter.cache_misses.inc();

@@ -1,27 +1,29 @@
 //! Dispatches each HTTP request as a gRPC call or to the health and metrics pages.
 
 use std::convert::Infallible;
+use std::future::ready;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use detcd_api::Error;
+use detcd_budget::Account;
 use detcd_runtime::Runtime;
 use detcd_transport::is_call;
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use hyper::body::Incoming;
 use tonic::body::Body;
-use tonic::codec::CompressionEncoding;
-use tonic::server::{Grpc, StreamingService};
-use tonic::{Code, Request, Response, Status, Streaming};
+use tonic::metadata::{GRPC_CONTENT_TYPE, MetadataMap};
+use tonic::{Code, Status};
 use tower_service::Service;
 
 use super::caller::Caller;
-use super::codec::{Messages, Verbatim};
+use super::codec::Messages;
 use super::methods::{self, Method};
+use super::reader::Reader;
 use super::router::Router;
-use super::{meter, pages};
+use super::{memory, meter, pages, writer};
 
 #[derive(Clone)]
 pub(super) struct HttpService<R: Runtime> {
@@ -39,11 +41,10 @@ impl<R: Runtime> HttpService<R> {
         let Some(method) = methods::find(path) else {
             return Status::unimplemented(format!("unknown method {path}")).into_http();
         };
-        let mut server = Grpc::new(Verbatim)
-            .accept_compressed(CompressionEncoding::Gzip)
-            .max_decoding_message_size(router.request_bytes_max);
-        // `streaming` handles unary methods too: on the wire, they are streams of one message.
-        server.streaming(Call { router, method }, request).await
+        Call { router, method }
+            .answer(request.map(Body::new))
+            .await
+            .unwrap_or_else(Status::into_http)
     }
 }
 
@@ -62,21 +63,28 @@ impl<R: Runtime> Service<http::Request<Incoming>> for HttpService<R> {
     }
 }
 
-#[derive(Clone)]
 struct Call<R: Runtime> {
     router: Arc<Router<R>>,
     method: Method,
 }
 
 impl<R: Runtime> Call<R> {
-    async fn answer(
-        self,
-        request: Request<Streaming<Bytes>>,
-    ) -> Result<Response<Messages>, Status> {
-        let caller = Caller::of(request.metadata())?;
+    async fn answer(self, request: http::Request<Body>) -> Result<http::Response<Body>, Status> {
+        let caller = Caller::of(&MetadataMap::from_headers(request.headers().clone()))?;
+        let account = request.extensions().get::<Account>().cloned().unwrap_or_default();
         let mut counted = self.router.meter.call(self.method);
-        let answer = self.router.answer(self.method, caller, request.into_inner().boxed()).await;
-        let responses = answer.map_err(|status| failed(status, &mut counted))?;
+        let answer = async {
+            let (admitted, payer) = (memory::admit_call(&account, self.method)?, account.clone());
+            let requests = Reader::of_request(request, self.router.request_bytes_max)?
+                .messages(move |bytes| ready(memory::admit_message(&payer, bytes)));
+            Ok((admitted, self.router.answer(self.method, caller, &account, requests).await?))
+        };
+        let (admitted, responses) = answer.await.map_err(|status| failed(status, &mut counted))?;
+        let is_stream = self.method.descriptor.is_server_streaming();
+        let charged = move |data| {
+            let _held = &admitted;
+            if is_stream { account.until_sent(data) } else { memory::keep_result(&account, data) }
+        };
         let responses = stream::try_unfold(
             (self, responses, counted),
             async |(call, mut responses, mut counted)| {
@@ -88,7 +96,9 @@ impl<R: Runtime> Call<R> {
                 Ok(Some((response, (call, responses, counted))))
             },
         );
-        Ok(Response::new(responses.boxed()))
+        let mut response = http::Response::new(writer::response_body(responses.boxed(), charged));
+        response.headers_mut().insert(http::header::CONTENT_TYPE, GRPC_CONTENT_TYPE);
+        Ok(response)
     }
 
     /// Returns the next response. On shutdown, streaming calls get `Error::Stopped`, so that their clients fail over.
@@ -102,21 +112,7 @@ impl<R: Runtime> Call<R> {
     }
 }
 
-fn failed(mut status: Status, counted: &mut meter::Call) -> Status {
-    // For an oversized message, tonic reports `OutOfRange`, but grpc-go reports `ResourceExhausted`.
-    if status.code() == Code::OutOfRange && status.message().contains("message length too large") {
-        status = Status::resource_exhausted(status.message());
-    }
+fn failed(status: Status, counted: &mut meter::Call) -> Status {
     counted.ends_with(status.code());
     status
-}
-
-impl<R: Runtime> StreamingService<Bytes> for Call<R> {
-    type Response = Bytes;
-    type ResponseStream = Messages;
-    type Future = BoxFuture<'static, Result<Response<Messages>, Status>>;
-
-    fn call(&mut self, request: Request<Streaming<Bytes>>) -> Self::Future {
-        Box::pin(self.clone().answer(request))
-    }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use detcd_budget::Account;
 use detcd_client::failover::Failover;
 use detcd_config::Url;
 use detcd_runtime::Runtime;
@@ -15,7 +16,7 @@ use tonic::Status;
 use super::caller::Caller;
 use super::codec::{Messages, decode, encode};
 use super::link::{Connector, Failure, Link};
-use super::{endpoint_health, methods};
+use super::{endpoint_health, memory, methods};
 
 /// etcd's client takes this exact message to mean that the request was never sent, and retries even writes.
 const NO_CONNECTION: &str = "there is no connection available";
@@ -104,10 +105,12 @@ impl<R: Runtime> Upstream<R> {
         &self,
         path: &'static str,
         caller: &Caller,
+        account: &Account,
         request: &Bytes,
     ) -> Result<Bytes, Status> {
-        let call =
-            |link: Arc<Link>| async move { link.calls.unary(path, caller, request.clone()).await };
+        let call = |link: Arc<Link>| async move {
+            link.calls.unary(path, caller, account.clone(), request.clone()).await
+        };
         self.attempt(methods::is_repeatable(path), call).await
     }
 
@@ -118,8 +121,9 @@ impl<R: Runtime> Upstream<R> {
         caller: &Caller,
         request: &impl Message,
     ) -> Result<T, Status> {
-        let request = encode(request);
-        let answer = R::timeout(ASK_LIMIT, self.unary(path, caller, &request).boxed()).await;
+        let (request, unlimited) = (encode(request), Account::default());
+        let answer =
+            R::timeout(ASK_LIMIT, self.unary(path, caller, &unlimited, &request).boxed()).await;
         decode(answer.map_err(|_| detcd_api::Error::Timeout)??)
     }
 
@@ -129,6 +133,7 @@ impl<R: Runtime> Upstream<R> {
         &self,
         path: &'static str,
         caller: &Caller,
+        account: &Account,
         request: &Bytes,
     ) -> Result<Messages, Status> {
         let place = self.streams.clone().try_acquire_owned();
@@ -149,6 +154,9 @@ impl<R: Runtime> Upstream<R> {
             Ok((responses, own))
         };
         let (responses, connection) = self.attempt(true, call).await?;
+        let account = account.clone();
+        let responses =
+            responses.messages(move |bytes| memory::reserve::<R>(account.clone(), bytes).map(Ok));
         Ok(Box::pin(responses.map(move |response| {
             let _held = (&place, &connection);
             response.map_err(|status| Failure::from(status).into())

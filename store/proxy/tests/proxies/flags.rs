@@ -20,6 +20,7 @@ async fn bad_flags_are_refused_in_one_line() {
         ("grpc-proxy", &format!("--metrics-addr=http://{taken}"), "in use"),
         ("grpc-proxy", "--metrics-addr=9", "--metrics-addr: "),
         ("grpc-proxy", "--resolver-ttl=5", "--resolver-prefix and --resolver-ttl"),
+        ("grpc-proxy", "--memory-budget-bytes=5", "0 or at least"),
         ("grpc-proxy", "--cert=a", "--cert and --key"),
         ("grpc-proxy", "--trusted-ca-file=a", "needs --cert-file"),
         ("grpc-proxy", "--tls-min-version=TLS1.3 --tls-max-version=TLS1.2", "greater than max"),

@@ -9,6 +9,7 @@
 
 mod auth;
 mod calls;
+mod careless;
 mod flags;
 mod gateway;
 mod namespace;

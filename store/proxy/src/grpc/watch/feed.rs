@@ -1,9 +1,11 @@
 //! A feed: one upstream watch on a member. Each has its own gRPC stream, because progress requests are per stream.
 
+use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use detcd_api::Error;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{
     WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
@@ -12,14 +14,14 @@ use detcd_runtime::Runtime;
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Status, Streaming};
+use tonic::Status;
 
 use super::group::{Feed, Subscriber};
 use super::inbox::Notification;
 use super::{WatchSpec, Watches};
-use crate::grpc::codec::{decode, encode};
+use crate::grpc::codec::{Messages, decode, encode};
 use crate::grpc::link::{Failure, Link, next_message};
-use crate::grpc::methods;
+use crate::grpc::{memory, methods};
 
 /// Delay before the watchers of a failed feed resume. Prevents a busy loop if a member ends each watch at once.
 const RESUME_PAUSE: Duration = Duration::from_millis(50);
@@ -27,7 +29,7 @@ const RESUME_PAUSE: Duration = Duration::from_millis(50);
 pub(super) struct UpstreamWatch {
     link: Arc<Link>,
     requests: mpsc::Sender<Bytes>,
-    responses: Streaming<Bytes>,
+    responses: Messages,
     start_revision: i64,
     /// The member's `created` response; `canceled` is set if it refused the watch.
     pub(super) created: WatchResponse,
@@ -58,7 +60,10 @@ impl UpstreamWatch {
         let open = |link: Arc<Link>| async move {
             let (requests, later) = mpsc::channel(1);
             let all = stream::iter([create.clone()]).chain(ReceiverStream::new(later)).boxed();
-            let mut responses = link.watches.call(methods::WATCH, &spec.caller, all).await?;
+            let reader = link.watches.call(methods::WATCH, &spec.caller, all).await?;
+            let account = watches.account.clone();
+            let mut responses =
+                reader.messages(move |bytes| ready(memory::admit_message(&account, bytes)));
             let created = decode(next_message(&mut responses).await?)?;
             Ok(Self { link, requests, responses, start_revision, created })
         };
@@ -125,6 +130,12 @@ impl UpstreamWatch {
                 Notification::Detached(next)
             }
             Ok(canceled) => Notification::Canceled(canceled.clone()),
+            // The budget had no room for a response. Waiting would have blocked the other feeds on the connection.
+            Err(Failure::Refused(status))
+                if Error::from_status(status) == Some(Error::RequestTooManyRequests) =>
+            {
+                Notification::Detached(next)
+            }
             Err(Failure::Refused(status)) => Notification::Failed(status.clone()),
             Err(Failure::Lost(_) | Failure::Unsent(_)) => Notification::Detached(next),
         };
@@ -147,7 +158,10 @@ impl UpstreamWatch {
                     // If the queue is full, a progress request is already pending.
                     let _ = self.requests.try_send(request(progress));
                 }
-                response = next_message(&mut self.responses) => return Ok(Some(decode(response?)?)),
+                response = next_message(&mut self.responses) => {
+                    // The copy ends the shared charge, which the queue of a slow client would otherwise keep.
+                    return Ok(Some(decode(Bytes::copy_from_slice(&response?))?));
+                }
             }
         }
     }

@@ -3,8 +3,11 @@
 use std::sync::Arc;
 
 use detcd_api::etcdserverpb::WatchResponse;
+use detcd_budget::{Account, Charge};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tonic::Status;
+
+use crate::grpc::memory;
 
 const BYTES_MAX: usize = 8 << 20;
 /// Overhead charged against `BYTES_MAX` for each notification, on top of its encoded response.
@@ -24,6 +27,7 @@ pub(super) struct Delivery {
     /// The recipient's proxy-wide id, from `Watches::serial`.
     pub(super) watcher: u64,
     pub(super) notification: Notification,
+    pub(super) charge: Charge,
     _room: Option<OwnedSemaphorePermit>,
 }
 
@@ -33,29 +37,38 @@ pub(super) struct Delivery {
 pub(super) struct Inbox {
     deliveries: mpsc::UnboundedSender<Delivery>,
     room: Arc<Semaphore>,
+    pub(super) account: Account,
 }
 
 impl Inbox {
-    pub(super) fn new() -> (Self, mpsc::UnboundedReceiver<Delivery>) {
+    pub(super) fn new(account: Account) -> (Self, mpsc::UnboundedReceiver<Delivery>) {
         let (deliveries, receiver) = mpsc::unbounded_channel();
-        (Self { deliveries, room: Arc::new(Semaphore::new(BYTES_MAX)) }, receiver)
+        (Self { deliveries, room: Arc::new(Semaphore::new(BYTES_MAX)), account }, receiver)
     }
 
-    /// Whether the next `offer` will fit. A notification is charged at most `BYTES_MAX / 2`, however large it is.
+    /// Whether the queue can take an `offer`. A notification is charged at most `BYTES_MAX / 2`, however large it is.
     pub(super) fn has_room(&self) -> bool {
         self.room.available_permits() >= BYTES_MAX / 2
     }
 
-    /// Queues `notification`, whose encoded size is `bytes`. Returns false if the queue is full or the client is gone.
+    /// Queues `notification`, whose encoded size is `bytes`. Returns false if there is no room or the client is gone.
     pub(super) fn offer(&self, watcher: u64, notification: Notification, bytes: usize) -> bool {
+        let Some(charge) = memory::try_reserve(&self.account, OVERHEAD_BYTES + bytes) else {
+            return false;
+        };
         let bytes = (OVERHEAD_BYTES + bytes).min(BYTES_MAX / 2) as u32;
         let Ok(room) = self.room.clone().try_acquire_many_owned(bytes) else { return false };
-        self.deliveries.send(Delivery { watcher, notification, _room: Some(room) }).is_ok()
+        self.deliveries.send(Delivery { watcher, notification, charge, _room: Some(room) }).is_ok()
     }
 
     /// Queues a notification that tells a watcher why its upstream watch has ended. This ignores the queue's size limit.
     pub(super) fn send_last(&self, watcher: u64, notification: Notification) {
         // The client may be gone.
-        let _ = self.deliveries.send(Delivery { watcher, notification, _room: None });
+        let _ = self.deliveries.send(Delivery {
+            watcher,
+            notification,
+            charge: Charge::default(),
+            _room: None,
+        });
     }
 }

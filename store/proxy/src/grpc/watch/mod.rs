@@ -17,6 +17,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use detcd_budget::Account;
 use detcd_runtime::Runtime;
 use futures_util::{StreamExt as _, stream};
 use prometheus::IntCounter;
@@ -44,6 +45,8 @@ pub(super) struct Watches<R: Runtime> {
     namespace: Namespace,
     coalesced_events: IntCounter,
     fragment_bytes: usize,
+    /// Pays for the responses that feeds are receiving.
+    account: Account,
     groups: Mutex<BTreeMap<WatchSpec, Group>>,
     serials: AtomicU64,
 }
@@ -54,19 +57,26 @@ impl<R: Runtime> Watches<R> {
         namespace: Namespace,
         coalesced_events: IntCounter,
         fragment_bytes: usize,
+        account: Account,
     ) -> Self {
         Self {
             upstream,
             namespace,
             coalesced_events,
             fragment_bytes,
+            account,
             groups: Mutex::default(),
             serials: AtomicU64::default(),
         }
     }
 
-    pub(super) fn serve(self: Arc<Self>, caller: Caller, requests: Messages) -> Messages {
-        let session = Session::new(self, caller, requests);
+    pub(super) fn serve(
+        self: Arc<Self>,
+        caller: Caller,
+        account: Account,
+        requests: Messages,
+    ) -> Messages {
+        let session = Session::new(self, caller, account, requests);
         stream::try_unfold(session, async |mut session| {
             Ok(Some((encode(&session.next().await?), session)))
         })

@@ -3,14 +3,16 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{ResponseHeader, WatchCreateRequest, WatchRequest, WatchResponse};
+use detcd_budget::{Account, Charge};
 use detcd_runtime::Runtime;
 use detcd_watch::{NO_WATCHER, fragments};
+use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::mpsc;
 use tonic::Status;
@@ -21,8 +23,10 @@ use super::inbox::{Delivery, Inbox, Notification};
 use super::{WatchSpec, Watches};
 use crate::grpc::caller::Caller;
 use crate::grpc::codec::{Messages, decode};
+use crate::grpc::memory;
 
 const WATCHERS_MAX: usize = 1 << 16;
+const WATCHER_BYTES: usize = 2 << 10;
 
 struct Watcher {
     id: i64,
@@ -32,6 +36,7 @@ struct Watcher {
     awaits_progress: bool,
     /// The newest revision in a header that the client has received for this watcher.
     shown: i64,
+    _charge: Charge,
 }
 
 enum Work {
@@ -55,6 +60,9 @@ pub(super) struct Session<R: Runtime> {
     detached: VecDeque<(u64, i64)>,
     /// Responses waiting to be sent: a single one, or the fragments of one.
     ready: VecDeque<WatchResponse>,
+    ready_charge: Charge,
+    /// The wait for memory before a detached watcher resumes.
+    room: Option<BoxFuture<'static, Charge>>,
     /// The latest header from a member, for the responses that the proxy makes itself.
     header: Option<ResponseHeader>,
     /// The kind of work that was tried last.
@@ -62,8 +70,13 @@ pub(super) struct Session<R: Runtime> {
 }
 
 impl<R: Runtime> Session<R> {
-    pub(super) fn new(watches: Arc<Watches<R>>, caller: Caller, requests: Messages) -> Self {
-        let (inbox, deliveries) = Inbox::new();
+    pub(super) fn new(
+        watches: Arc<Watches<R>>,
+        caller: Caller,
+        account: Account,
+        requests: Messages,
+    ) -> Self {
+        let (inbox, deliveries) = Inbox::new(account);
         Self {
             watches,
             caller,
@@ -76,6 +89,8 @@ impl<R: Runtime> Session<R> {
             next_id: 0,
             detached: VecDeque::new(),
             ready: VecDeque::new(),
+            ready_charge: Charge::default(),
+            room: None,
             header: None,
             turn: 0,
         }
@@ -84,8 +99,12 @@ impl<R: Runtime> Session<R> {
     pub(super) async fn next(&mut self) -> Result<WatchResponse, Status> {
         loop {
             if let Some(response) = self.ready.pop_front() {
+                if self.ready.is_empty() {
+                    self.ready_charge.set(0);
+                }
                 return Ok(response);
             }
+            self.ready_charge.set(0);
             match poll_fn(|task| self.poll_work(task)).await {
                 Work::Read(delivery) => self.read(delivery)?,
                 Work::Accept(request) => self.accept(decode(request?)?).await?,
@@ -101,15 +120,23 @@ impl<R: Runtime> Session<R> {
             let work = match self.turn {
                 0 => self.deliveries.poll_recv(task).map(|delivery| delivery.map(Work::Read)),
                 1 => self.requests.poll_next_unpin(task).map(|request| request.map(Work::Accept)),
-                _ => Poll::Ready(
-                    (!self.detached.is_empty() && self.inbox.has_room()).then_some(Work::Resume),
-                ),
+                _ => self.poll_resume(task),
             };
             if let Poll::Ready(Some(work)) = work {
                 return Poll::Ready(work);
             }
         }
         Poll::Pending
+    }
+
+    fn poll_resume(&mut self, task: &mut Context<'_>) -> Poll<Option<Work>> {
+        if self.detached.is_empty() || !self.inbox.has_room() {
+            return Poll::Ready(None);
+        }
+        let wait = || Box::pin(memory::reserve::<R>(self.inbox.account.clone(), 0)) as _;
+        ready!(self.room.get_or_insert_with(wait).as_mut().poll(task));
+        self.room = None;
+        Poll::Ready(Some(Work::Resume))
     }
 
     async fn accept(&mut self, request: WatchRequest) -> Result<(), Status> {
@@ -148,6 +175,10 @@ impl<R: Runtime> Session<R> {
             start_revision,
             watch_id,
         } = create;
+        let Ok(charge) = self.inbox.account.admit(WATCHER_BYTES + key.len() + range_end.len())
+        else {
+            return Ok(self.refusal(Error::RequestTooManyRequests.message()));
+        };
         let spec = WatchSpec { key, range_end, filters, prev_kv, caller: self.caller.clone() };
         let source = UpstreamWatch::open(&self.watches, &spec, start_revision).await?;
         if source.created.canceled {
@@ -168,6 +199,7 @@ impl<R: Runtime> Session<R> {
                 progress_notify,
                 awaits_progress: false,
                 shown: source.revision(),
+                _charge: charge,
             },
         );
         self.attach(serial, next, source, false);
@@ -215,6 +247,7 @@ impl<R: Runtime> Session<R> {
     }
 
     fn read(&mut self, delivery: Delivery) -> Result<(), Status> {
+        self.ready_charge = delivery.charge;
         let is_alone = self.watchers.len() == 1;
         let Some(watcher) = self.watchers.get_mut(&delivery.watcher) else { return Ok(()) };
         match delivery.notification {

@@ -1,0 +1,120 @@
+//! Tests the memory budget of the gRPC proxy.
+
+use std::future::poll_fn;
+
+use detcd_api::Error;
+use detcd_api::etcdserverpb::{RangeRequest, WatchRequest};
+use detcd_proxy::Proxy;
+use tonic::Code;
+use tonic::body::Body;
+use tower_service::Service as _;
+
+use crate::daemon::{PATIENCE, eventually};
+use crate::user::User;
+use crate::world::{Member, grpc_proxy, page};
+
+const MIB: usize = 1 << 20;
+/// The pools get 3 MiB for calls, 3 MiB for responses and 6 MiB for results.
+const BUDGET: &str = "--memory-budget-bytes=16777216";
+
+/// Writes four keys per MiB, and returns the last revision.
+async fn fill(user: &User, mebibytes: usize) -> i64 {
+    let mut revision = 0;
+    for key in 0..4 * mebibytes {
+        revision = user.put(&format!("k{key:03}"), &"v".repeat(MIB / 4)).await.unwrap();
+    }
+    revision
+}
+
+async fn used(proxy: &Proxy, pool: &str) -> usize {
+    let text = page(&proxy.address, "/proxy/metrics").await;
+    let name = format!("detcd_memory_used_bytes{{pool=\"{pool}\"}} ");
+    text.lines().find_map(|line| line.strip_prefix(&name)).unwrap().parse().unwrap()
+}
+
+async fn until_free(proxy: &Proxy) {
+    for pool in ["calls", "responses", "results"] {
+        eventually(pool, async || (used(proxy, pool).await == 0).then_some(())).await;
+    }
+}
+
+#[tokio::test]
+async fn a_result_beyond_the_budget_is_refused_but_can_be_streamed() {
+    let member = Member::start().await;
+    let (proxy, user) = grpc_proxy(&member.address, BUDGET).await;
+    fill(&user, 8).await;
+    let refusal = user.all().await.map(drop).unwrap_err();
+    assert_eq!(refusal.code(), Code::ResourceExhausted);
+    assert!(refusal.message().contains("memory budget of the proxy"), "{refusal}");
+    let mut parts = user.client.kv().range_stream(RangeRequest::all()).await.unwrap().into_inner();
+    let mut keys = 0;
+    while let Some(part) = parts.message().await.unwrap() {
+        keys += part.range_response.unwrap().kvs.len();
+    }
+    assert_eq!(keys, 32);
+    until_free(&proxy).await;
+}
+
+#[tokio::test]
+async fn unread_results_leave_room_for_another_client() {
+    use detcd_runtime::tokio::{TcpNetwork, TokioRuntime};
+    use detcd_transport::{KeepAlive, connect_with_window};
+
+    let member = Member::start().await;
+    for serializable in ['\0', '\x01'] {
+        let (proxy, polite) =
+            grpc_proxy(&member.address, &format!("{BUDGET} --cache-ttl=1h")).await;
+        fill(&polite, 1).await;
+        let pings = KeepAlive { interval: PATIENCE, timeout: PATIENCE, while_idle: false };
+        let careless =
+            connect_with_window::<TokioRuntime>(&TcpNetwork, &proxy.address, pings, 1_024);
+        let (mut careless, mut unread) = (careless.await.unwrap(), Vec::new());
+        for _ in 0..20 {
+            let request =
+                http::Request::post(format!("http://{}/etcdserverpb.KV/Range", proxy.address))
+                    .header("content-type", "application/grpc")
+                    .body(Body::new(format!("\0\0\0\0\x08\x0a\x01k\x12\x01l\x38{serializable}")));
+            poll_fn(|task| careless.poll_ready(task)).await.unwrap();
+            unread.push(careless.call(request.unwrap()).await.unwrap());
+        }
+        unread.retain(|response| !response.headers().contains_key("grpc-status"));
+        assert_eq!((unread.len(), used(&proxy, "results").await / MIB), (3, 3));
+        assert!(polite.all().await.unwrap().len() > MIB);
+        drop((unread, careless));
+        until_free(&proxy).await;
+    }
+}
+
+#[tokio::test]
+async fn unread_watches_stay_within_the_budget_and_lose_nothing() {
+    let member = Member::start().await;
+    let (proxy, careless) = grpc_proxy(&member.address, BUDGET).await;
+    let mut unread = Vec::new();
+    for _ in 0..8 {
+        unread.push(careless.watch(0).await);
+    }
+    let polite = User::at(&proxy.address).await;
+    let mut watch = polite.watch(0).await;
+    let (last, ()) = tokio::join!(fill(&polite, 6), watch.expect(2, 25));
+    eventually("a backlog", async || (used(&proxy, "responses").await > MIB).then_some(())).await;
+    // A connection can exceed its share by one response.
+    assert!(used(&proxy, "responses").await < 8 * MIB);
+    futures_util::future::join_all(unread.iter_mut().map(|watch| watch.expect(2, last))).await;
+    drop((unread, watch));
+    until_free(&proxy).await;
+}
+
+#[tokio::test]
+async fn a_client_with_too_many_calls_can_still_renew_its_lease() {
+    let member = Member::start().await;
+    let (proxy, careless) = grpc_proxy(&member.address, BUDGET).await;
+    careless.grant(7).await;
+    let mut streams = Vec::new();
+    for _ in 0..250 {
+        streams.push(careless.client.watch().watch(tokio_stream::pending::<WatchRequest>()).await);
+    }
+    let refusal = careless.put("a", "1").await.unwrap_err();
+    assert_eq!(Error::from_status(&refusal), Some(Error::RequestTooManyRequests));
+    assert_eq!(careless.renew(vec![7]).await.unwrap(), [600]);
+    assert_eq!(User::at(&proxy.address).await.put("a", "2").await.unwrap(), 2);
+}
