@@ -10,6 +10,7 @@ use detcd_ctl::offline::verify::Verdict;
 use futures_util::TryStreamExt as _;
 
 use crate::location::{Fetched, Location};
+use crate::output::warn;
 use crate::scratch::Scratch;
 use crate::snapshot::OpenSnapshot;
 
@@ -28,6 +29,13 @@ impl MomentFiles {
             catalog.check_dates(Utc::now().into())?;
         }
         let route = catalog.route(moment)?;
+        if let (Moment::Revision(revision), Some(later)) = (moment, catalog.break_after(&route)) {
+            warn(&format!(
+                "this is revision {revision} of {}, and the changes break off before {later}; \
+                 if the cluster was restored there, this history may be abandoned, so give a time",
+                route.time
+            ));
+        }
         let backup = route.backup.clone();
         let fetched = location.fetch(&backup).await?;
         if let Verdict::Damaged(damage) = &fetched.verdict {

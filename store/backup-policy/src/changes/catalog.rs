@@ -104,6 +104,15 @@ impl Catalog {
         route.map_err(|problem| format!("{problem}; {HINT}"))
     }
 
+    /// The first later backup to which no stored changes lead from `route`. A restore before that backup may have
+    /// abandoned the route's history. The job cannot always tell this from a compaction.
+    pub fn break_after(&self, route: &Route) -> Option<&Backup> {
+        let chains = &self.0[self.0.iter().position(|chain| chain.backup == route.backup)?..];
+        let is_linked =
+            |place: usize| chains[..place].iter().rev().any(|it| chains[place].continues(it));
+        (1..chains.len()).find(|place| !is_linked(*place)).map(|place| &chains[place].backup)
+    }
+
     fn route_to_revision(&self, revision: i64) -> Result<Route, String> {
         let has_it = |chain: &&Chain| chain.revisions().is_some_and(|it| it.contains(&revision));
         let holders: Vec<&Chain> = self.0.iter().filter(has_it).collect();
@@ -260,6 +269,19 @@ mod tests {
         let rewound = Catalog(vec![old, chain(&[(30, 7, 0)])]);
         assert!(rewound.route(Moment::Revision(7)).unwrap_err().contains("twice"));
         assert_eq!(rewound.route(Moment::Latest).unwrap().revision, 7);
+    }
+
+    #[test]
+    fn a_revision_before_a_break_may_be_abandoned() {
+        let linked = [chain(&[(1, 5, 0), (2, 6, 1), (4, 8, 3)]), chain(&[(3, 7, 0), (5, 9, 4)])];
+        let route = Catalog(linked.to_vec()).route(Moment::Revision(6)).unwrap();
+        assert_eq!(Catalog(linked.to_vec()).break_after(&route), None);
+        for revision in [8, 9, 10, 50] {
+            let catalog =
+                Catalog([&linked[..], &[chain(&[(30, revision, 0), (31, 60, 30)])]].concat());
+            assert_eq!(catalog.break_after(&route), Some(&catalog.0[2].backup), "{revision}");
+            assert_eq!(catalog.break_after(&catalog.route(Moment::Revision(55)).unwrap()), None);
+        }
     }
 
     #[test]

@@ -61,6 +61,14 @@ impl Chain {
         self.marks().zip(ends).map(|(mark, end)| (mark.time, end.unwrap_or(mark.time)))
     }
 
+    /// Whether `earlier` still grew when this chain began, which shows that both have the same history.
+    pub(super) fn continues(&self, earlier: &Self) -> bool {
+        let plain = FileName { time: self.backup.time.into(), ..FileName::default() };
+        let first = self.files.first().unwrap_or(&plain);
+        let overlaps = |last: &FileName| last.time >= first.time && last.revision >= first.revision;
+        earlier.files.last().is_some_and(overlaps) && !self.rewinds(earlier)
+    }
+
     /// Whether the cluster's revision went back between `earlier` and this chain, as after a restore without a bump.
     pub(super) fn rewinds(&self, earlier: &Self) -> bool {
         let Some(first) = self.files.first() else { return false };
