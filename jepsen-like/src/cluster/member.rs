@@ -124,15 +124,10 @@ impl Member {
         if self.child.is_some() {
             return Ok(());
         }
-        let mut words = end_with_parent();
-        words.extend(disk.tracer());
+        let mut words = disk.tracer();
         words.extend(self.clock.iter().flat_map(WallClock::prefix));
         words.extend(self.command.iter().cloned());
-        let (program, arguments) = words.split_first().expect("a command has a program");
-        let mut command = Command::new(program);
-        // Give the member its own process group, so that Ctrl-C in the terminal signals only the test program.
-        command.args(arguments).process_group(0);
-        self.child = Some(Process::spawn_logged(&mut command, &self.log)?);
+        self.child = Some(spawn(words, &self.log)?);
         (self.state, self.disk) = (MemberState::Running, disk);
         Ok(())
     }
@@ -255,6 +250,14 @@ impl Drop for Member {
     fn drop(&mut self) {
         self.forget_process();
     }
+}
+
+/// Starts a process that ends with the calling thread.
+pub(crate) fn spawn(words: impl IntoIterator<Item = String>, log: &Path) -> io::Result<Process> {
+    let mut words = end_with_parent().into_iter().chain(words);
+    let mut command = Command::new(words.next().expect("a command has a program"));
+    // The process gets its own group, so that Ctrl-C in the terminal signals only the test program.
+    Process::spawn_logged(command.args(words).process_group(0), log)
 }
 
 /// A command prefix that makes the kernel kill the member when the test process ends for any reason. Empty if `setpriv`

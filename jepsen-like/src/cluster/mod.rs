@@ -18,7 +18,7 @@ use std::path::Path;
 
 use launcher::{Folder, MemberFlags, initial_cluster};
 
-pub(crate) use self::member::{Disk, Incident, Member, MemberState, which};
+pub(crate) use self::member::{Disk, Incident, Member, MemberState, spawn, which};
 pub(crate) use self::network::{Link, Network};
 pub(crate) use self::resources::Usage;
 pub(crate) use self::server::Server;

@@ -69,6 +69,9 @@ pub(super) struct Options {
     /// Folder for the report pages.
     #[arg(long, value_name = "FOLDER", default_value = "target/jepsen-reports")]
     report_dir: PathBuf,
+    /// Stores all changes with `detcd backup`, and restores revisions of each round (only detcd).
+    #[arg(long)]
+    backups: bool,
     #[command(flatten)]
     trials: Trials,
     #[command(flatten)]
@@ -95,6 +98,7 @@ pub(super) struct Settings {
     /// The library that steps wall clocks; `None` if the schedule steps none.
     pub(super) clock_library: Option<PathBuf>,
     pub(super) report_dir: PathBuf,
+    pub(super) backups: bool,
     pub(super) trials: Trials,
     pub(super) limits: Limits,
 }
@@ -111,7 +115,10 @@ impl Options {
             }
         }
         let server = Server::find(&self.server, &flags).map_err(|it| it.to_string())?;
-        match (self.trials.flags().next(), server.etcd_release()) {
+        match (
+            self.trials.flags().next().or(self.backups.then_some("--backups")),
+            server.etcd_release(),
+        ) {
             (Some(flag), Some(_)) => Err(format!("{flag} works only with detcd")),
             _ => Ok(server),
         }
@@ -163,6 +170,7 @@ impl Options {
             veteran,
             clock_library,
             report_dir: self.report_dir,
+            backups: self.backups,
             trials: self.trials,
             limits: self.limits,
         })

@@ -24,7 +24,7 @@ pub(super) fn write(settings: &Settings, ran: &Ran) -> io::Result<Verdict> {
     let campaign = record(settings, ran);
     let written = reports::write(&settings.report_dir, &campaign)?;
     std::fs::write(settings.report_dir.join(SCRIPT), &settings.script)?;
-    if settings.trials.any() {
+    if settings.trials.any() || settings.backups {
         for (name, value) in statistics(ran) {
             say(&format!("{name}: {value}"));
         }
@@ -127,7 +127,7 @@ fn struck(ran: &Ran) -> BTreeMap<String, u64> {
 
 fn statistics(ran: &Ran) -> Vec<(String, String)> {
     let counts = struck(ran).into_iter().map(|(kind, count)| (kind, grouped(count)));
-    counts.chain(ran.record.statistics()).collect()
+    counts.chain(ran.record.statistics()).chain(ran.backup_statistics.clone()).collect()
 }
 
 /// The command that repeats the test.
@@ -145,7 +145,7 @@ fn command(settings: &Settings) -> String {
     if settings.is_soak {
         command.push_str(&format!(" {}", settings.limits.flags()));
     }
-    for flag in settings.trials.flags() {
+    for flag in settings.trials.flags().chain(settings.backups.then_some("--backups")) {
         command.push_str(&format!(" {flag}"));
     }
     for flag in settings.server.flags() {

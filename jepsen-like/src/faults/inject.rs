@@ -90,6 +90,10 @@ impl Injector {
         Ok(())
     }
 
+    pub(crate) fn has_active_fault(&self) -> bool {
+        !self.active.is_empty()
+    }
+
     /// Whether an active disk fault explains why the member's process ended.
     pub(crate) fn excuses_end(&self, member: usize) -> bool {
         let mut active = self.active.values();

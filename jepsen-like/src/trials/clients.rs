@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::tcp::TcpWorld;
 
 /// Time limit of one request.
-pub(super) const PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 /// A repair takes seconds. The rest of the time is for a busy machine.
 const LIMIT: Duration = Duration::from_secs(120);
 const POLL: Duration = Duration::from_millis(300);

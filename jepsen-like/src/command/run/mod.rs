@@ -1,6 +1,7 @@
 //! Runs the test as a series of rounds, each with client load and faults. After each round, all faults end, and the
 //! members must serve requests and have the same data.
 
+mod restores;
 mod trials;
 
 use std::io;
@@ -16,6 +17,7 @@ use super::judge::{Judged, judge};
 use super::samples::Samples;
 use super::signals::Signals;
 use super::{complain, page, resource_limits, say};
+use crate::backups::Backups;
 use crate::cluster::{Cluster, Incident};
 use crate::faults::{Fault, Injector};
 use crate::tcp::TcpWorld;
@@ -37,6 +39,7 @@ pub(super) struct Ran {
     pub(super) undecided: Vec<Finding>,
     pub(super) faults: Vec<Injected>,
     pub(super) record: Record,
+    pub(super) backup_statistics: Vec<(String, String)>,
     pub(super) samples: Samples,
     pub(super) length: Duration,
     pub(super) operations: u64,
@@ -63,6 +66,7 @@ struct Run<'a> {
     load: Option<Rounds<TcpWorld>>,
     recorder: Recorder,
     world: TcpWorld,
+    backups: Option<Backups>,
     record: Record,
     /// Tasks that check finished rounds.
     judging: Vec<JoinHandle<Judged>>,
@@ -91,6 +95,9 @@ pub(super) async fn run(settings: &Settings) -> io::Result<Verdict> {
     let clock_library = settings.clock_library.as_deref();
     let cluster = Cluster::start(&settings.server, settings.members, clock_library).await?;
     std::fs::create_dir_all(&settings.report_dir)?;
+    let log = settings.report_dir.join("backup.log");
+    let job = || Backups::start(settings.server.binary(), &cluster.client_addresses(), &log);
+    let backups = settings.backups.then(job).transpose()?;
     let world = TcpWorld::new(settings.seed, cluster.client_addresses());
     let load = Rounds::new(
         world.clone(),
@@ -111,6 +118,7 @@ pub(super) async fn run(settings: &Settings) -> io::Result<Verdict> {
         recorder: load.recorder(),
         load: Some(load),
         world,
+        backups,
         record: Record::default(),
         judging: Vec::new(),
         cluster,
@@ -168,8 +176,11 @@ impl Run<'_> {
                 self.inject(start, end).await?;
             }
             stop.raise();
-            let (load, round) = self.attend(round).await?.map_err(io::Error::other)?;
+            let (load, mut round) = self.attend(round).await?.map_err(io::Error::other)?;
             self.load = Some(load);
+            if ready.is_raised() {
+                self.restores(number, &mut round.history).await;
+            }
             let file = self.settings.report_dir.join(format!("history-{number}.jsonl"));
             self.judging.push(tokio::task::spawn_blocking(move || judge(&round, &file)));
             self.collect(false).await?;
@@ -254,6 +265,10 @@ impl Run<'_> {
             }
         }
         let now = self.started.elapsed();
+        if let Some(backups) = &mut self.backups {
+            let seen = self.recorder.knowledge(|known| known.revision);
+            backups.observe(now, seen, self.injector.has_active_fault());
+        }
         let operations = self.recorder.tally().operations;
         if now >= self.samples.next() {
             self.samples.take(&mut self.cluster, now, operations);
@@ -307,6 +322,7 @@ impl Run<'_> {
             faults: self.faults,
             samples: self.samples,
             record: self.record,
+            backup_statistics: self.backups.iter().flat_map(Backups::statistics).collect(),
             length: self.started.elapsed(),
             operations: tally.operations,
             acknowledged: tally.acknowledged,
