@@ -265,7 +265,7 @@ impl Database {
             Root::Manifest(manifest) => Ok(Some(open(manifest))),
             Root::Redb(_) => Ok(None),
         })?;
-        match stored.map_or(Ok(()), |manifest| manifest?.records().map(drop)) {
+        match stored.map_or(Ok(()), |manifest| manifest?.verify()) {
             Err(error) if error.is_damage() && self.registry.source.get().is_some() => {
                 tracing::warn!(%error, "writing the damaged manifest anew");
                 self.rewrite_root(Format::Segments).map_err(|_| error)

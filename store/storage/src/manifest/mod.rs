@@ -83,6 +83,11 @@ impl Manifest {
         Ok(records)
     }
 
+    /// Also verifies the original of the last record, because the next commit drops the header's copy.
+    pub(crate) fn verify(self) -> Result<(), Error> {
+        Self { copy: Vec::new(), ..self }.records().map(drop)
+    }
+
     pub(crate) fn file_bytes(&self) -> u64 {
         RECORDS_START.saturating_add(self.len)
     }
