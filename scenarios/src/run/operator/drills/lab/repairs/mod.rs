@@ -105,12 +105,12 @@ impl Lab {
         let mut hashes = Vec::new();
         for member in self.members.all() {
             self.await_service(member).await?;
-            require(self.all_keys(member).await? == expected, || {
-                format!("member {member} has other keys after the repair")
-            })?;
             let mut maintenance = self.connect(member).await?.maintenance();
             hashes
                 .push(succeed("a hash", maintenance.hash_kv(HashKvRequest::default())).await?.hash);
+            require(self.all_keys(member).await? == expected, || {
+                format!("member {member} has other keys after the repair")
+            })?;
         }
         require(hashes.iter().all(|it| *it == hashes[0]), || {
             format!("the members have the hashes {hashes:?}")
