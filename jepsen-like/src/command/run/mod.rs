@@ -154,7 +154,8 @@ impl Run<'_> {
         let mut start = Duration::ZERO;
         for number in 0_u64.. {
             // The schedule stands still during trials, but their time counts towards the length.
-            let spent = if trials.any() { self.started.elapsed() } else { start };
+            // The first two rounds do not depend on the speed of the machine.
+            let spent = if trials.any() && number >= 2 { self.started.elapsed() } else { start };
             if spent >= length || self.signals.is_raised() {
                 break;
             }

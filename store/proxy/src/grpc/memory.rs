@@ -48,8 +48,10 @@ pub(super) fn admit_message(account: &Account, bytes: usize) -> Result<Charge, S
 
 /// The response of a unary call cannot wait for room, because it would block the connection that all clients share.
 pub(super) fn admit_result(account: &Account, bytes: usize) -> Result<Charge, Status> {
-    let admitted = if bytes <= SMALL_BYTES {
-        admit_message(account, bytes).ok()
+    let admitted = if bytes <= CALL_BYTES {
+        Some(account.call(bytes))
+    } else if bytes <= SMALL_BYTES {
+        account.admit_urgent(bytes).ok()
     } else {
         let mut charge = account.result();
         charge.grow(bytes).ok().map(|()| charge)

@@ -176,6 +176,8 @@ async fn begin<R: Runtime>(
     let (stream, heard) = driver::listened(stream);
     let (sender, connection) = h2::client::Builder::new()
         .enable_push(false)
+        // Data for a cancelled call counts as an error, and a proxy may cancel many calls of one careless client.
+        .max_local_error_reset_streams(None)
         .initial_window_size(stream_window_bytes)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .initial_max_send_streams(STREAMS_BEFORE_SETTINGS)

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use detcd_api::etcdserverpb::WatchResponse;
-use detcd_budget::{Account, Charge};
+use detcd_budget::{Account, Charge, Reason};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tonic::Status;
 
@@ -48,11 +48,20 @@ impl Inbox {
 
     /// Whether the queue can take an `offer`. A notification is charged at most `BYTES_MAX / 2`, however large it is.
     pub(super) fn has_room(&self) -> bool {
-        self.room.available_permits() >= BYTES_MAX / 2
+        self.room.available_permits() >= BYTES_MAX / 2 && self.may_grow()
+    }
+
+    /// A backlog takes only spare memory, so that the connection's other streams keep some.
+    fn may_grow(&self) -> bool {
+        self.room.available_permits() == BYTES_MAX || self.account.response(0).has_spare_room()
     }
 
     /// Queues `notification`, whose encoded size is `bytes`. Returns false if there is no room or the client is gone.
     pub(super) fn offer(&self, watcher: u64, notification: Notification, bytes: usize) -> bool {
+        if !self.may_grow() {
+            self.account.report(Reason::Memory);
+            return false;
+        }
         let Some(charge) = memory::try_reserve(&self.account, OVERHEAD_BYTES + bytes) else {
             return false;
         };
