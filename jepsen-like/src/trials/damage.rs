@@ -76,6 +76,17 @@ pub(crate) fn has_files_set_aside(folder: &Path) -> bool {
     })
 }
 
+/// Removes the files of earlier repairs, so that only the next repair can pass [`has_files_set_aside`].
+pub(crate) fn remove_files_set_aside(data: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(data.join("member"))? {
+        let entry = entry?;
+        if entry.file_name().to_string_lossy().contains(".damaged-") {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
+}
+
 fn files(data: &Path, prefix: &str, suffix: &str) -> io::Result<Vec<PathBuf>> {
     let mut paths = Vec::new();
     for entry in fs::read_dir(data.join("member"))? {

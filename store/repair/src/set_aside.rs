@@ -57,3 +57,33 @@ pub(crate) fn trim(disk: &dyn Disk, bytes_max: u64) -> io::Result<()> {
     }
     disk.sync_dir()
 }
+
+#[cfg(test)]
+mod tests {
+    use detcd_testing::disk::TestDisk;
+
+    use super::*;
+
+    #[test]
+    fn the_newest_files_stay_within_both_limits() {
+        let (disk, ids) = (TestDisk::new(), (1, 2));
+        disk.open("notes.damaged-1", true).unwrap();
+        for _ in 0..4 {
+            for name in ["state.redb", "state-0000000001.seg"] {
+                disk.open(name, true).unwrap().write_at(0, &[1; 10]).unwrap();
+            }
+            clear(&disk, ids).unwrap();
+            disk.remove(&Marker { stage: Stage::Copying, ids }.name()).unwrap();
+        }
+        trim(&disk, BYTES_MAX).unwrap();
+        assert_eq!(disk.list().unwrap().iter().filter_map(|it| number_of(it)).min(), Some(2));
+        trim(&disk, 35).unwrap();
+        let kept = [
+            "notes.damaged-1",
+            "state-0000000001.seg.damaged-4",
+            "state.redb.damaged-3",
+            "state.redb.damaged-4",
+        ];
+        assert_eq!(disk.list().unwrap(), kept);
+    }
+}

@@ -157,7 +157,10 @@ impl Run<'_> {
         member.kill().await;
         match loss {
             Loss::Disk => damage::empty(member.data_dir())?,
-            Loss::Log => damage::in_log(member.data_dir(), dice)?.flip()?,
+            Loss::Log => {
+                damage::remove_files_set_aside(member.data_dir())?;
+                damage::in_log(member.data_dir(), dice)?.flip()?;
+            }
         }
         self.cluster.start_member(number)?;
         self.note(loss.name(), number);
