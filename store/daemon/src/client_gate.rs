@@ -4,11 +4,12 @@
 //! members meanwhile, instead of waiting here.
 
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr, TcpListener};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use detcd_node::config::{Config, Url};
 use detcd_node::runtime::tokio::TcpNetwork;
-use detcd_node::runtime::{Connection, Listener, Network};
+use detcd_node::runtime::{Connection, Listener, Network, UNIX_PREFIX};
 use detcd_node::stop::Stop;
 use futures_util::future::BoxFuture;
 
@@ -17,6 +18,7 @@ use futures_util::future::BoxFuture;
 pub(crate) struct ClientGate {
     addresses: Vec<String>,
     opened: Stop,
+    inherited: Arc<Mutex<Vec<TcpListener>>>,
 }
 
 impl ClientGate {
@@ -26,10 +28,32 @@ impl ClientGate {
         let peers = config.listen_peer_urls.iter().filter_map(|url| Url::parse(url).ok());
         let peers: Vec<String> = peers.map(|url| url.address()).collect();
         let addresses = urls.map(|url| url.address()).filter(|it| !peers.contains(it)).collect();
-        Self { addresses, opened: Stop::default() }
+        Self { addresses, opened: Stop::default(), inherited: Arc::default() }
+    }
+
+    /// Makes the member use these sockets of its predecessor, with the clients that wait in their backlogs.
+    pub(crate) fn inherit(&self, listeners: Vec<TcpListener>) {
+        *self.inherited() = listeners;
+    }
+
+    fn inherited(&self) -> MutexGuard<'_, Vec<TcpListener>> {
+        self.inherited.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn take_inherited(&self, address: &str) -> Option<TcpListener> {
+        if self.inherited().is_empty() || address.starts_with(UNIX_PREFIX) {
+            return None;
+        }
+        // Go binds `0.0.0.0` as `[::]`.
+        let place = |it: SocketAddr| (Some(it.ip()).filter(|ip| !ip.is_unspecified()), it.port());
+        let wanted: Vec<_> = tokio::net::lookup_host(address).await.ok()?.map(place).collect();
+        let fits =
+            |it: &mut TcpListener| it.local_addr().is_ok_and(|it| wanted.contains(&place(it)));
+        self.inherited().extract_if(.., fits).next()
     }
 
     pub(crate) fn open(&self) {
+        self.inherited().clear();
         self.opened.stop();
     }
 }
@@ -37,7 +61,10 @@ impl ClientGate {
 impl Network for ClientGate {
     fn listen<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
         Box::pin(async move {
-            let listener = TcpNetwork.listen(address).await?;
+            let listener = match self.take_inherited(address).await {
+                Some(listener) => TcpNetwork::adopt(listener)?,
+                None => TcpNetwork.listen(address).await?,
+            };
             if !self.addresses.iter().any(|gated| gated == address) {
                 return Ok(listener);
             }

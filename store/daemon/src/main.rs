@@ -9,6 +9,7 @@ mod audit;
 mod backup;
 mod client_gate;
 mod data_dir;
+mod live;
 mod log_file;
 mod log_format;
 mod log_rotation;
@@ -46,7 +47,7 @@ use self::data_dir::DataDir;
 use self::logging::Log;
 use self::no_fsync::Unsynced;
 use self::reload::Reloads;
-use self::settings::{Refusal, Settings, Task};
+use self::settings::{Invocation, Refusal, Settings, Task};
 use self::signals::{EndSignal, STOP_LIMIT};
 
 /// Uses mimalloc, because after a large read glibc's allocator keeps most of the freed memory
@@ -81,6 +82,10 @@ fn main() -> ExitCode {
             return ExitCode::from(exit_code);
         }
     };
+    run_member(*settings)
+}
+
+fn run_member(settings: Settings) -> ExitCode {
     let Ok(log) = settings.logging.start().map_err(|problem| complain(&[problem])) else {
         return ExitCode::FAILURE;
     };
@@ -92,11 +97,12 @@ fn main() -> ExitCode {
     // failure here is harmless.
     #[cfg(target_os = "linux")]
     let _ = rustix::thread::disable_transparent_huge_pages(true);
-    match live(*settings, log) {
+    let invocation = settings.invocation();
+    match live(settings, log) {
         Ok(Reason::Signal(signal)) => signals::end_by(signal),
         Ok(Reason::Removed) => ExitCode::SUCCESS,
         Ok(Reason::Repair) => {
-            let error = restart();
+            let error = restart(invocation);
             tracing::error!(target: log_format::FATAL, "cannot restart: {error}; start the member again");
             ExitCode::FAILURE
         }
@@ -110,12 +116,15 @@ fn main() -> ExitCode {
 }
 
 /// Runs the program anew with the same process id, so that a repair needs no supervisor. Returns only on failure.
-fn restart() -> io::Error {
-    let mut arguments = std::env::args_os();
+fn restart((arguments, variables): Invocation) -> io::Error {
+    let mut arguments = arguments.into_iter();
     match std::env::current_exe() {
-        Ok(program) => {
-            Command::new(program).arg0(arguments.next().unwrap_or_default()).args(arguments).exec()
-        }
+        Ok(program) => Command::new(program)
+            .arg0(arguments.next().unwrap_or_default())
+            .args(arguments)
+            .env_clear()
+            .envs(variables)
+            .exec(),
         Err(error) => error,
     }
 }
@@ -167,6 +176,9 @@ async fn run(settings: Settings, log: Log, mut signal: EndSignal) -> Result<Reas
         tracing::info!(path = "/debug/pprof", "pprof is enabled");
     }
     startup::announce_readiness(&node, gate);
+    if settings.moving.is_some() {
+        live::announce_success();
+    }
     let reason = tokio::select! {
         biased;
         signal = signal.received() => {
@@ -223,6 +235,10 @@ async fn start(
     if let Some(audit) = &audit {
         audit.check_file()?;
     }
+    let index = match &settings.moving {
+        Some(moving) => moving.run((&place, &disk), &config, &gate).await?,
+        None => None,
+    };
     place.prepare(&disk, &config).await?;
     if let Some(srv) = srv {
         srv.discover(&mut config, &disk).await?;
@@ -242,7 +258,7 @@ async fn start(
     };
     let environment = Environment { network: Arc::new(gate), disk, observer };
     startup::log_settings(&config, &data_dir, has_data);
-    match daemon::start(config, environment).await {
+    match daemon::start_with_index(config, environment, index).await {
         Ok(node) => Ok(Some((node, audit))),
         Err(error) if error.is_removal() => {
             tracing::warn!("{error}; its data directory must be removed");

@@ -9,7 +9,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::logging::Log;
 use crate::self_signed;
-use crate::settings::{self, Settings, Task};
+use crate::settings::{self, Invocation, Settings, Task};
 
 pub(crate) struct Reloads {
     hangup: Signal,
@@ -46,7 +46,8 @@ impl Reloads {
     }
 
     async fn reload(&mut self, member: &Member, started: &Settings) -> Result<(), Vec<String>> {
-        let new = TokioRuntime::blocking(read).await?;
+        let invocation = started.invocation();
+        let new = TokioRuntime::blocking(move || read(invocation)).await?;
         // This check also rejects an empty or half-written file, which would reset the quota and
         // the TLS settings to their defaults.
         if (&new.config.name, &new.data_dir) != (&started.config.name, &started.data_dir) {
@@ -71,8 +72,8 @@ impl Reloads {
     }
 }
 
-fn read() -> Result<Box<Settings>, Vec<String>> {
-    let task = settings::read(std::env::args_os(), std::env::vars_os());
+fn read((arguments, variables): Invocation) -> Result<Box<Settings>, Vec<String>> {
+    let task = settings::read(arguments, variables);
     let Task::Run(new) = task.map_err(|refusal| refusal.problems)? else {
         unreachable!("the same arguments have started the member");
     };

@@ -1,31 +1,35 @@
-//! The commands `detcd takeover check` and `detcd takeover undo`.
+//! The commands `detcd takeover check`, `live` and `undo`.
 
 use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::{env, fs};
 
 use detcd_node::takeover::Checked;
 
 use crate::data_dir::DataDir;
-use crate::settings::{self, Settings, Task};
-use crate::{complain, preflight, print};
+use crate::live::Move;
+use crate::settings::{self, Invocation, Settings, Task};
+use crate::{complain, preflight, print, run_member};
 
 const HELP: &str = "\
 Usage: detcd takeover check [flags of the member]
        detcd takeover check --pid PID
+       detcd takeover live --pid PID
        detcd takeover undo [flags of the member]
 
 check  tells whether detcd can take over an etcd member, which may be running. It changes nothing.
        With --pid, it uses the flags, variables and working directory of that process.
+live   copies the data of a running etcd member, and waits until the command is ready on all members.
+       It then kills etcd and runs as the member, with etcd's flags, variables and working directory.
+       It calls etcd with ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_USER.
 undo   gives the data directory of a stopped member back to etcd, unless the member has stored a change.
 
-Both commands also read ETCD_ variables and --config-file.
+All commands also read ETCD_ variables and --config-file.
 ";
-
-type Variables = Vec<(OsString, OsString)>;
 
 /// Runs the command that the command line selects; `None` if it selects none of these.
 pub(crate) fn run() -> Option<ExitCode> {
@@ -33,28 +37,42 @@ pub(crate) fn run() -> Option<ExitCode> {
     if arguments.next()? != "takeover" {
         return None;
     }
-    Some(match execute(&arguments.collect::<Vec<_>>()) {
-        Ok(text) => {
-            print(&text);
-            ExitCode::SUCCESS
-        }
-        Err(problems) => {
-            complain(&problems);
-            ExitCode::FAILURE
-        }
-    })
-}
-
-fn execute(arguments: &[OsString]) -> Result<String, Vec<String>> {
+    let arguments: Vec<_> = arguments.collect();
     let words: Vec<_> = arguments.iter().map(|word| word.to_string_lossy()).collect();
     let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
+    let done = match words[..] {
+        ["live", "--pid", pid] => live_settings(pid).map(run_member),
+        ["live", flag] if let Some(pid) = flag.strip_prefix("--pid=") => {
+            live_settings(pid).map(run_member)
+        }
+        _ => execute(&arguments, &words).inspect(|text| print(text)).map(|_| ExitCode::SUCCESS),
+    };
+    Some(done.inspect_err(|problems| complain(problems)).unwrap_or(ExitCode::FAILURE))
+}
+
+fn live_settings(pid: &str) -> Result<Settings, Vec<String>> {
+    let moving = Move::of_process(pid)?;
+    let (flags, variables) = moving.invocation.clone();
+    let refused = |mut problems: Vec<String>| {
+        problems
+            .push(format!("cannot run with the settings of process {pid}; nothing was changed"));
+        problems
+    };
+    let task = settings::read(flags, variables).map_err(|refusal| refused(refusal.problems))?;
+    let Task::Run(mut settings) = task else { return Err(refused(Vec::new())) };
+    moving.check(&DataDir::of(&settings)).map_err(|problem| vec![problem])?;
+    settings.moving = Some(Arc::new(moving));
+    Ok(*settings)
+}
+
+fn execute(arguments: &[OsString], words: &[&str]) -> Result<String, Vec<String>> {
     // The subcommand takes the place of the program's name.
     let (flags, variables) = match words[..] {
         ["check", "--pid", pid] => enter_process(pid)?,
         ["check", flag] if let Some(pid) = flag.strip_prefix("--pid=") => enter_process(pid)?,
         ["check" | "undo", ..] => (arguments.to_vec(), env::vars_os().collect()),
-        ["-h" | "--help" | "help"] => return Ok(HELP.to_owned()),
-        _ => return Err(vec![format!("expected `takeover check` or `takeover undo`\n\n{HELP}")]),
+        ["-h" | "--help" | "help"] | ["live", "-h" | "--help"] => return Ok(HELP.to_owned()),
+        _ => return Err(vec![format!("expected `check`, `live --pid PID` or `undo`\n\n{HELP}")]),
     };
     let settings = match settings::read(flags, variables).map_err(|refusal| refusal.problems)? {
         Task::Run(settings) => settings,
@@ -69,7 +87,7 @@ fn execute(arguments: &[OsString]) -> Result<String, Vec<String>> {
 }
 
 /// Changes to the working directory of a process, and returns its arguments and variables.
-fn enter_process(pid: &str) -> Result<(Vec<OsString>, Variables), Vec<String>> {
+pub(crate) fn enter_process(pid: &str) -> Result<Invocation, Vec<String>> {
     let number: u32 = pid.parse().map_err(|_| vec![format!("--pid: {pid:?} is not a number")])?;
     let process = Path::new("/proc").join(number.to_string());
     let failed = |error| vec![format!("cannot inspect process {number}: {error}")];

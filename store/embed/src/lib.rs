@@ -13,6 +13,7 @@ use detcd_node::node::{self, Environment, Node, StartError};
 use detcd_node::observer::NoObserver;
 use detcd_node::runtime::Disk;
 use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
+use detcd_node::state::LoadedIndex;
 use futures_util::future::BoxFuture;
 
 pub type Member = Node<TokioRuntime>;
@@ -27,6 +28,15 @@ pub fn start(
     environment: Environment,
 ) -> BoxFuture<'static, Result<Member, StartError>> {
     node::start(config, environment)
+}
+
+/// See [`node::start_with_index`].
+pub fn start_with_index(
+    config: Config,
+    environment: Environment,
+    index: Option<LoadedIndex>,
+) -> BoxFuture<'static, Result<Member, StartError>> {
+    node::start_with_index(config, environment, index)
 }
 
 /// Like [`start`], with TCP and without an observer.

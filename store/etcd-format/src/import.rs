@@ -113,6 +113,14 @@ impl<'a> SnapshotContent<'a> {
             revision: newest.max(compacted.unwrap_or(0)),
             compacted,
             digest,
+            ..self.state_without_keys()?
+        })
+    }
+
+    /// Returns the users, roles, alarms and leases, as the state of a store that never had a key.
+    pub fn state_without_keys(&self) -> Result<Import, ImportError> {
+        Ok(Import {
+            revision: 1,
             auth: self.auth()?,
             users: self.users()?,
             roles: self.roles()?,

@@ -67,3 +67,21 @@ kubernetes_cpu_seconds() {
     sleep 1.5
     jq -n "($(cpu_ticks m1 m2 m3) - $before) / $(getconf CLK_TCK)"
 }
+
+# The controller manager exits if it cannot renew its lease for ten seconds.
+controller_manager() {
+    jq -n '{
+        apiVersion: "v1", kind: "Config", "current-context": "test",
+        clusters: [{name: "test", cluster: {server: "https://127.0.0.1:6443", "certificate-authority": "kubernetes.crt"}}],
+        users: [{name: "test", user: {"client-certificate": "admin.crt", "client-key": "admin.key"}}],
+        contexts: [{name: "test", context: {cluster: "test", user: "test"}}]
+    }' >kubeconfig
+    start manager "$RELEASES/kubernetes-1.34.3/kube-controller-manager" --kubeconfig kubeconfig --secure-port 0 \
+        --flex-volume-plugin-dir "$PWD/plugins" --controllers '*,-root-ca-certificate-publisher-controller'
+}
+
+# Creates a namespace, and waits until the controller manager has given it a service account.
+managed_namespace() {
+    api /api/v1/namespaces --json "{\"metadata\": {\"name\": \"$1\"}}" >/dev/null &&
+        eventually api "/api/v1/namespaces/$1/serviceaccounts/default" >/dev/null
+}

@@ -14,3 +14,4 @@ export FILES=$SESSIONS/files RELEASES=$CLIENTS/target/releases
 . "$SESSIONS/shell/load.bash"
 . "$SESSIONS/shell/kubernetes.bash"
 . "$SESSIONS/shell/procfile.bash"
+. "$SESSIONS/shell/live-move.bash"

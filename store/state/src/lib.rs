@@ -14,6 +14,7 @@ mod hash;
 mod history;
 mod key_values;
 mod lineage;
+mod loaded_index;
 mod meter;
 mod prefix_usage;
 mod read;
@@ -39,6 +40,7 @@ pub use self::hash::HashAnswer;
 pub use self::history::StateHistory;
 pub use self::key_values::KeyValues;
 pub use self::lineage::{ClusterHistory, Lineage};
+pub use self::loaded_index::LoadedIndex;
 pub use self::meter::StateMeter;
 pub use self::prefix_usage::PrefixUsage;
 pub use self::read::{ChargedRange, Delivery, RangeAnswer, ReadError};
@@ -76,9 +78,13 @@ impl<R: Runtime> State<R> {
     /// Loads the state from storage.
     pub async fn restore(storage: Storage<R>) -> Result<Arc<Self>, storage::Error> {
         let machine = storage.restore().await?;
+        Ok(Self::new(storage, machine))
+    }
+
+    fn new(storage: Storage<R>, machine: Machine) -> Arc<Self> {
         let last_applied = storage.durable().unwrap_or_default();
         let applied = Watermark::new(last_applied.position.index);
-        Ok(Arc::new(Self {
+        Arc::new(Self {
             cluster_history: Mutex::new(Arc::new(ClusterHistory::of(&machine))),
             core: RwLock::new(Core { machine, last_applied, epoch: 0, replacing: false }),
             storage,
@@ -87,7 +93,7 @@ impl<R: Runtime> State<R> {
             compacted: Watermark::new(-1),
             compaction: Arc::new(Notify::new()),
             meter: StateMeter::default(),
-        }))
+        })
     }
 
     pub fn storage(&self) -> &Storage<R> {

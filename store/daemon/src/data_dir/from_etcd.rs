@@ -69,7 +69,11 @@ fn mark(member: &Path) -> io::Result<()> {
 }
 
 impl DataDir {
-    fn etcd_folders(&self) -> Folders {
+    pub(crate) fn etcd_database(&self) -> PathBuf {
+        self.member().join(DATABASE)
+    }
+
+    pub(crate) fn etcd_folders(&self) -> Folders {
         let member = self.member();
         Folders {
             snap: Arc::new(ReadOnlyDirectory::new(&member.join(SNAP))),
@@ -77,8 +81,12 @@ impl DataDir {
         }
     }
 
+    pub(crate) async fn lock_out_etcd(&self) -> io::Result<Option<File>> {
+        lock(self.etcd_database()).await
+    }
+
     pub(crate) async fn etcd_runs(&self) -> bool {
-        let locked = lock(self.member().join(DATABASE)).await;
+        let locked = self.lock_out_etcd().await;
         locked.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
     }
 

@@ -10,7 +10,7 @@ pub(super) fn text() -> String {
     let mut text = "A strongly consistent key-value store with etcd's v3 API.\n\n\
                     Usage: detcd [flags]\n       \
                     detcd backup save|list|verify|restore|undo [flags]\n       \
-                    detcd takeover check|undo [flags]\n       \
+                    detcd takeover check|live|undo [flags]\n       \
                     detcd gateway start [flags]\n       \
                     detcd grpc-proxy start [flags]\n\n\
                     Every flag --some-flag can also be set as a variable ETCD_SOME_FLAG.\n\nFlags:\n"

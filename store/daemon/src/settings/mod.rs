@@ -15,6 +15,7 @@ mod yaml;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs;
+use std::sync::Arc;
 
 use detcd_node::config::{
     AuthToken, ClusterState, Config, Retention, SEVERAL_BOOTSTRAP_FLAGS, Url, parse_integer,
@@ -24,6 +25,7 @@ use self::arguments::Arguments;
 use self::flag::{Effect, Flag};
 use self::value::Value as _;
 use crate::audit::Audit;
+use crate::live::Move;
 use crate::logging::Logging;
 use crate::srv::Srv;
 use crate::traces::{SAMPLING_RATE_MAX, Tracing};
@@ -31,6 +33,9 @@ use crate::traces::{SAMPLING_RATE_MAX, Tracing};
 /// etcd's exit codes.
 const BAD_ARGUMENT: u8 = 2;
 const BAD_SETTING: u8 = 1;
+
+/// The arguments and variables of a process.
+pub(crate) type Invocation = (Vec<OsString>, Vec<(OsString, OsString)>);
 
 /// What the process must do.
 #[derive(Debug)]
@@ -56,10 +61,20 @@ pub(crate) struct Settings {
     pub(crate) tracing: Option<Tracing>,
     /// Warnings to log once logging has started, for example about settings without effect.
     pub(crate) warnings: Vec<String>,
+    /// The running etcd from which these settings come.
+    pub(crate) moving: Option<Arc<Move>>,
     values: Values,
 }
 
 impl Settings {
+    /// The arguments and variables from which these settings were read.
+    pub(crate) fn invocation(&self) -> Invocation {
+        match &self.moving {
+            Some(moving) => moving.invocation.clone(),
+            None => (std::env::args_os().collect(), std::env::vars_os().collect()),
+        }
+    }
+
     /// The flags that changed in `new` but take effect only after a restart.
     pub(crate) fn needing_restart(&self, new: &Self) -> Vec<&'static str> {
         let reloaded = self.config.reloaded(&new.config);
@@ -219,6 +234,7 @@ fn settings(mut source: Source) -> Result<Settings, Vec<String>> {
             logging,
             tracing,
             warnings,
+            moving: None,
             values,
         }),
         _ => Err(problems),

@@ -41,6 +41,10 @@ impl Members {
         self.removed.extend(removed.iter().filter(|id| !self.known.contains_key(id)));
     }
 
+    pub(super) fn list(&self) -> Vec<FileMember> {
+        self.known.values().cloned().collect()
+    }
+
     pub(super) fn voting(&self) -> Voting {
         Voting::of(self.known.values())
     }

@@ -8,6 +8,7 @@
 //! etcd's files are only read.
 
 mod cross_check;
+pub mod live;
 mod members;
 mod progress;
 mod request;
@@ -17,8 +18,7 @@ mod staging;
 use std::io;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use detcd_api::raftpb::{ConfChange, Entry as EtcdEntry, EntryType};
+use detcd_api::raftpb::{ConfChange, Entry as EtcdEntry, EntryType, HardState};
 use detcd_etcd_format::log::{EtcdLog, LogError, Voting};
 use detcd_etcd_format::{FileMembership, ImportError, SnapshotContent};
 use detcd_raft::{Entry, LogId, Proposal, RaftVote, StoredMembership, codec};
@@ -106,8 +106,7 @@ pub struct TakenOver {
 struct NewLog {
     taken: TakenOver,
     position: wal::Position,
-    vote: Bytes,
-    committed: wal::Position,
+    state: HardState,
     entries: Vec<wal::Entry>,
 }
 
@@ -144,12 +143,41 @@ async fn try_stage<R: Runtime>(
 ) -> Result<TakenOver, TakeoverError> {
     let disk: Arc<dyn Disk> = Arc::new(Staging { disk });
     let target = disk.clone();
-    let NewLog { taken, position, vote, committed, entries } =
+    let NewLog { taken, position, state, entries } =
         R::blocking(move || convert::<R>(&*target, &folders, lease_ttl_min)).await?;
     let identity = wal::Identity { cluster_id: taken.cluster_id, member_id: taken.member_id };
+    end_log(begin_log::<R>(disk, identity, position).await?, position, state, entries).await?;
+    Ok(taken)
+}
+
+/// Creates a log that begins after `position`.
+async fn begin_log<R: Runtime>(
+    disk: Arc<dyn Disk>,
+    identity: wal::Identity,
+    position: wal::Position,
+) -> Result<wal::Log<R>, TakeoverError> {
     let (log, _) = wal::Log::<R>::open(disk, identity, wal::Options::default()).await?;
     log.install(position).await?;
-    log.save_vote(vote).await?;
+    Ok(log)
+}
+
+/// Stores etcd's Raft state and its entries after `position`, and closes the log.
+async fn end_log<R: Runtime>(
+    log: wal::Log<R>,
+    position: wal::Position,
+    state: HardState,
+    entries: Vec<wal::Entry>,
+) -> Result<(), TakeoverError> {
+    let last = entries.last().map_or(position, |last| last.position);
+    // etcd does not persist every commit index, so `commit` can be below `applied`. No entry matches then, and the last
+    // applied entry (`position`) becomes the commit index.
+    let committed = entries.iter().rev().find(|entry| entry.position.index <= state.commit);
+    let committed = committed.map_or(position, |entry| entry.position);
+    let vote = RaftVote {
+        leader_id: LeaderId { term: state.term.max(last.term), voted_for: state.vote },
+        committed: false,
+    };
+    log.save_vote(codec::vote_to_peer(&vote).encode_to_vec().into()).await?;
     let (done, appended) = oneshot::channel();
     log.append(entries, move |result| {
         // Sending succeeds, because the receiver is awaited below.
@@ -158,7 +186,7 @@ async fn try_stage<R: Runtime>(
     appended.await.map_err(io::Error::other)??;
     log.save_committed(Some(committed));
     log.stop().await;
-    Ok(taken)
+    Ok(())
 }
 
 /// An etcd member as its files describe it.
@@ -222,11 +250,7 @@ fn raft_state<R: Runtime>(
     let database = Stored { membership: &stored, conf_state: conf_state.as_ref() };
     let members = cross_check::members(folders, &database, &history)?;
 
-    let membership = members.membership().map_err(TakeoverError::Members)?;
-    let log_id = LogId { leader_id: CommittedLeaderId::new(term), index: stored.applied };
-    let membership =
-        codec::encode_stored_membership(&StoredMembership::new(Some(log_id), membership));
-    let last_applied = LastApplied { position: codec::position(log_id), membership };
+    let last_applied = last_applied(&members, term, stored.applied)?;
     let mut later = members.clone();
     let mut entries = Vec::with_capacity(log.entries.len());
     for entry in &log.entries {
@@ -237,6 +261,14 @@ fn raft_state<R: Runtime>(
     Ok(RaftState { stored, log, members, last_applied, entries, is_alone })
 }
 
+fn last_applied(members: &Members, term: u64, index: u64) -> Result<LastApplied, TakeoverError> {
+    let membership = members.membership().map_err(TakeoverError::Members)?;
+    let log_id = LogId { leader_id: CommittedLeaderId::new(term), index };
+    let membership =
+        codec::encode_stored_membership(&StoredMembership::new(Some(log_id), membership));
+    Ok(LastApplied { position: codec::position(log_id), membership })
+}
+
 /// Reads and checks etcd's files, and writes the new database. Returns the content of the new log.
 fn convert<R: Runtime>(
     disk: &dyn Disk,
@@ -245,9 +277,22 @@ fn convert<R: Runtime>(
 ) -> Result<NewLog, TakeoverError> {
     let file = source::database(folders)?;
     let content = SnapshotContent::open(&file)?;
-    let RaftState { stored, log, members, last_applied, entries, is_alone } =
-        raft_state::<R>(&content, folders, lease_ttl_min)?;
-    let (applied, position) = (stored.applied, last_applied.position);
+    let raft = raft_state::<R>(&content, folders, lease_ttl_min)?;
+    let revision = write_database(disk, &content, &raft)?;
+    let RaftState { stored: FileMembership { applied, .. }, log, last_applied, entries, .. } = raft;
+    let (cluster_id, member_id) = (log.owner.cluster_id, log.owner.node_id);
+    let taken = TakenOver { cluster_id, member_id, revision, applied, entries: entries.len() };
+    Ok(NewLog { taken, position: last_applied.position, state: log.state, entries })
+}
+
+/// Returns the revision of the new database.
+fn write_database(
+    disk: &dyn Disk,
+    content: &SnapshotContent<'_>,
+    raft: &RaftState,
+) -> Result<i64, TakeoverError> {
+    let RaftState { stored, log, members, last_applied, is_alone, .. } = raft;
+    let applied = stored.applied;
     let (cluster_id, member_id) = (log.owner.cluster_id, log.owner.node_id);
     let mut state = content.state()?;
     // Members at the same applied index must get the same digest. So do not derive it from the rows: one etcd member
@@ -268,23 +313,8 @@ fn convert<R: Runtime>(
     content.rows(|revision, row| {
         builder.row(revision, row).map_err(|error| ImportError::Taken(error.to_string()))
     })?;
-    builder.finish(&last_applied)?;
-
-    let last = entries.last().map_or(position, |last| last.position);
-    // etcd does not persist every commit index, so `commit` can be below `applied`. No entry matches then, and the last
-    // applied entry (`position`) becomes the commit index.
-    let committed = entries.iter().rev().find(|entry| entry.position.index <= log.state.commit);
-    let vote = RaftVote {
-        leader_id: LeaderId { term: log.state.term.max(last.term), voted_for: log.state.vote },
-        committed: false,
-    };
-    Ok(NewLog {
-        taken: TakenOver { cluster_id, member_id, revision, applied, entries: entries.len() },
-        position,
-        vote: codec::vote_to_peer(&vote).encode_to_vec().into(),
-        committed: committed.map_or(position, |entry| entry.position),
-        entries,
-    })
+    builder.finish(last_applied)?;
+    Ok(revision)
 }
 
 fn convert_entry<R: Runtime>(

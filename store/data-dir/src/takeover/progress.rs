@@ -40,8 +40,13 @@ pub fn has_changes<R: Runtime>(
             .into());
         };
         let (log, found) = wal::Log::<R>::open(disk, identity, wal::Options::default()).await?;
-        let is_whole = found.purged.is_some_and(|purged| purged.index == applied);
-        let found = if is_whole { find_change(&log, applied, &known).await } else { Ok(true) };
+        // After a live takeover, the log may begin before or after the last entry in etcd's database.
+        let is_etcds =
+            |it: &wal::Position| it.index <= applied || known.contains(&(it.term, it.index));
+        let found = match found.purged.filter(is_etcds) {
+            Some(purged) => find_change(&log, applied.max(purged.index), &known).await,
+            None => Ok(true),
+        };
         log.stop().await;
         found
     })

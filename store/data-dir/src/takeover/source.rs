@@ -15,7 +15,7 @@ const DATABASE: &str = "db";
 const FILE_BYTES_MAX: u64 = 1 << 30;
 
 #[derive(Debug)]
-pub(super) struct DatabaseFile(Arc<dyn File>);
+pub(super) struct DatabaseFile(pub(super) Arc<dyn File>);
 
 impl ReadAt for DatabaseFile {
     fn size(&self) -> io::Result<u64> {
@@ -32,7 +32,7 @@ fn has_database(folders: &Folders) -> io::Result<bool> {
 }
 
 /// The names of the log files, in order.
-fn log_files(folders: &Folders) -> io::Result<Vec<String>> {
+pub(super) fn log_files(folders: &Folders) -> io::Result<Vec<String>> {
     let mut names = folders.wal.list()?;
     names.retain(|name| sequence_of(name).is_some());
     names.sort();

@@ -3,6 +3,7 @@
 //! The log is a series of files named `<sequence>-<first index>.wal`. An entry overwrites any previously written
 //! entries with the same or a higher index. etcd removes old files, so the first file can have any sequence number.
 
+mod growing;
 mod history;
 mod record;
 
@@ -14,6 +15,7 @@ use detcd_api::walpb;
 use self::record::Records;
 use super::FileMember;
 
+pub use self::growing::GrowingLog;
 pub use self::history::History;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -276,6 +278,34 @@ mod tests {
         flipped[intact + 12] ^= 1;
         let error = read(0, &[(FIRST, &flipped)]).expect_err("the log is damaged");
         assert!(matches!(error, LogError::Damaged { .. }), "{error}");
+    }
+
+    #[test]
+    fn a_growing_log_yields_only_committed_entries_however_it_is_cut() {
+        let file = File::begin(0).entry(1, 1, "a").entry(1, 2, "b").state(1, 1);
+        let bytes = file.entry(2, 2, "c").entry(2, 3, "d").state(2, 2).bytes;
+        for cut in 0..bytes.len() {
+            let mut log = GrowingLog::new(0);
+            let mut preallocated = bytes.clone();
+            preallocated[cut..].fill(0);
+            // A half-written record may count as damage.
+            _ = log.read(&preallocated);
+            let mut taken = log.take_committed();
+            log.read(&bytes[log.offset()..]).unwrap();
+            taken.extend(log.take_committed());
+            assert_eq!(taken.iter().map(|it| &it.data).collect::<Vec<_>>(), ["a", "c"], "{cut}");
+            assert_eq!(ids(&log.finish().unwrap()), [(2, 3)], "{cut}");
+        }
+    }
+
+    #[test]
+    fn a_growing_log_ends_at_a_snapshot_from_the_leader() {
+        let read = |term| {
+            let snapshot = walpb::Snapshot { index: 1, term, conf_state: None }.encode_to_vec();
+            let file = File::begin(0).entry(1, 1, "a").with(record::SNAPSHOT, snapshot.into());
+            GrowingLog::new(0).read(&file.state(2, 1).bytes)
+        };
+        assert_eq!((read(1), read(2)), (Ok(()), Err(LogError::Missing { index: 1 })));
     }
 
     #[test]

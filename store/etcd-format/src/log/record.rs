@@ -6,7 +6,7 @@ use prost::Message;
 
 use super::LogError;
 
-const LENGTH_BYTES: usize = 8;
+pub(super) const LENGTH_BYTES: usize = 8;
 const SECTOR_BYTES: usize = 512;
 
 /// The record types.
@@ -20,6 +20,8 @@ pub(super) const SNAPSHOT: i64 = 5;
 pub(super) struct Records<'a> {
     name: &'a str,
     bytes: &'a [u8],
+    /// Where `bytes` begin in the file.
+    start: usize,
     offset: usize,
     /// Whether this is the last file of the log. Only its last record may be incomplete.
     is_last: bool,
@@ -29,7 +31,15 @@ pub(super) struct Records<'a> {
 
 impl<'a> Records<'a> {
     pub(super) fn new(name: &'a str, bytes: &'a [u8], is_last: bool, crc: u32) -> Self {
-        Self { name, bytes, offset: 0, is_last, crc }
+        Self { name, bytes, start: 0, offset: 0, is_last, crc }
+    }
+
+    pub(super) fn starting_at(self, start: usize) -> Self {
+        Self { start, offset: start, ..self }
+    }
+
+    pub(super) fn offset(&self) -> usize {
+        self.offset
     }
 
     pub(super) fn crc(&self) -> u32 {
@@ -38,7 +48,7 @@ impl<'a> Records<'a> {
 
     /// Returns `None` at the end of the file, or at a torn record in the last file.
     pub(super) fn next(&mut self) -> Result<Option<walpb::Record>, LogError> {
-        let rest = self.bytes.get(self.offset..).unwrap_or_default();
+        let rest = self.bytes.get(self.offset - self.start..).unwrap_or_default();
         let Some((length, rest)) = rest.split_first_chunk::<LENGTH_BYTES>() else {
             return Ok(None);
         };
@@ -104,7 +114,7 @@ impl<'a> Records<'a> {
 
 /// Decodes a record's length field into the record size and the padding size. If the top bit is set, the lowest three
 /// bits of the top byte hold the padding size.
-fn sizes(length: u64) -> (usize, usize) {
+pub(super) fn sizes(length: u64) -> (usize, usize) {
     let record = length & !(0xff << 56);
     let padding = if length >> 63 == 1 { (length >> 56) & 7 } else { 0 };
     (usize::try_from(record).unwrap_or(usize::MAX), usize::try_from(padding).unwrap_or(0))

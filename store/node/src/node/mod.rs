@@ -26,7 +26,7 @@ use openraft_rt::{Select2, WatchReceiver};
 
 use crate::inspect::Inspector;
 
-pub use self::start::start;
+pub use self::start::{start, start_with_index};
 pub use crate::reload::Reloader;
 
 #[derive(Clone)]

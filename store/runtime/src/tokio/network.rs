@@ -24,6 +24,14 @@ const USER_TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone, Copy, Default)]
 pub struct TcpNetwork;
 
+impl TcpNetwork {
+    /// Accepts connections on a socket that is already listening.
+    pub fn adopt(listener: std::net::TcpListener) -> io::Result<Box<dyn Listener>> {
+        listener.set_nonblocking(true)?;
+        Ok(Box::new(BoundTcp { listener: TcpListener::from_std(listener)? }))
+    }
+}
+
 impl Network for TcpNetwork {
     fn listen<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
         Box::pin(async move {

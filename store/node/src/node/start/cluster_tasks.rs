@@ -21,6 +21,8 @@ use crate::node::Environment;
 
 /// Interval between checks whether the member may serve clients.
 const START_POLL: Duration = Duration::from_millis(10);
+/// The first pause between two campaigns. It grows, because a new campaign can cancel an election on slow disks.
+const CAMPAIGN_PAUSE: Duration = Duration::from_millis(30);
 
 pub(super) fn spawn<R: Runtime>(
     tasks: &Tasks<R>,
@@ -43,6 +45,16 @@ pub(super) fn spawn<R: Runtime>(
     let (versions, versions_dialer) = (replica.clone(), dialer.clone());
     tasks.until_stop(async move { versions.keep_version(&versions_dialer).await });
     tasks.until_stop(notice_removal(replica.clone(), dialer.clone(), removed));
+}
+
+/// Gets a leader elected without waiting for the election timeout. A pre-vote cannot depose an existing leader.
+pub(super) async fn campaign<R: Runtime>(raft: Raft<R>, replica: Replica<R>) {
+    let mut pause = CAMPAIGN_PAUSE;
+    while replica.leader().is_none() && pause < replica.config().election_timeout() / 2 {
+        let Ok(()) = raft.trigger().elect(true).await else { return };
+        R::sleep(pause * (100 + (R::random_u64() % 100) as u32) / 100).await;
+        pause += pause / 4;
+    }
 }
 
 /// Publishes the member's name and client URLs. Retries until this succeeds.

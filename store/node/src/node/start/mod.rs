@@ -32,7 +32,7 @@ use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use detcd_runtime::tasks::Tasks;
 use detcd_server as api;
-use detcd_state::{State, StateHistory};
+use detcd_state::{LoadedIndex, State, StateHistory};
 use detcd_storage::Storage;
 use detcd_telemetry::meter::Meter;
 use detcd_tls::Dialer;
@@ -56,12 +56,22 @@ pub fn start<R: Runtime>(
     config: Config,
     environment: Environment,
 ) -> BoxFuture<'static, Result<Node<R>, StartError>> {
+    start_with_index(config, environment, None)
+}
+
+/// Like [`start`], for a database that this process has just verified and closed. With its `index`, the member neither
+/// reads nor hashes the keys, and campaigns at once.
+pub fn start_with_index<R: Runtime>(
+    config: Config,
+    environment: Environment,
+    mut index: Option<LoadedIndex>,
+) -> BoxFuture<'static, Result<Node<R>, StartError>> {
     Box::pin(async move {
         config.validate().map_err(StartError::Config)?;
         let mut has_rejoined = false;
         loop {
             has_rejoined |= rejoin::if_marked::<R>(&config, &environment).await?;
-            let mut opened = Opened::<R> { has_rejoined, ..Opened::default() };
+            let mut opened = Opened::<R> { has_rejoined, index: index.take(), ..Opened::default() };
             let error =
                 match Box::pin(bring_up(config.clone(), environment.clone(), &mut opened)).await {
                     Ok(node) => return Ok(node),
@@ -80,6 +90,7 @@ struct Opened<R: Runtime> {
     clients: Tasks<R>,
     log: Option<wal::Log<R>>,
     storage: Option<Storage<R>>,
+    index: Option<LoadedIndex>,
     raft: Option<Raft<R>>,
     applier_finished: Option<Stop>,
     has_rejoined: bool,
@@ -92,6 +103,7 @@ impl<R: Runtime> Default for Opened<R> {
             clients: Tasks::default(),
             log: None,
             storage: None,
+            index: None,
             raft: None,
             applier_finished: None,
             has_rejoined: false,
@@ -146,7 +158,7 @@ async fn bring_up<R: Runtime>(
     let served: Arc<OnceLock<Served<R>>> = Arc::default();
     let (founding, callers, recovered) =
         open_data(&config, (&environment, &secured), served.clone(), opened).await?;
-    let ids = founding.ids();
+    let (ids, is_hurried) = (founding.ids(), opened.index.is_some());
     let parts = assemble(&config, (&environment, dialer), ids, recovered, opened).await?;
     let Parts { raft, memberships, local, lessor, state, hub, tokens, peers, removed, log } = parts;
 
@@ -173,7 +185,7 @@ async fn bring_up<R: Runtime>(
         let alone = former_peers::check::<R>(&config, environment.disk.clone(), &callers);
         alone.await.map_err(StartError::Failed)?;
     }
-    data_checks::check_data(&replica, is_initialized, &environment).await?;
+    data_checks::check_data(&replica, is_initialized && !is_hurried, &environment).await?;
     let member =
         Served { raft: raft.clone(), local, replica: replica.clone(), lessor: lessor.clone() };
     assert!(served.set(member).is_ok(), "a member starts once");
@@ -182,6 +194,9 @@ async fn bring_up<R: Runtime>(
         monitors.get_or_init(|| api::pages(replica.clone(), &meters, environment.observer.clone()));
     cluster_tasks::spawn(&tasks, &replica, &raft, &environment, (peers, dialer), removed.clone());
     log_limit::spawn(&tasks, &raft, &log, &config);
+    if is_hurried {
+        tasks.until_stop(cluster_tasks::campaign(raft.clone(), replica.clone()));
+    }
     until_known(&replica, (is_new, opened.has_rejoined), &removed, (&raft, &log)).await?;
     data_checks::defragment(&replica).await;
     let answering = (pages.clone(), &replica);
@@ -318,7 +333,7 @@ async fn assemble<R: Runtime>(
 ) -> Result<Parts<R>, StartError> {
     let (cluster_id, member_id) = ids;
     let Recovered { log, mut log_store, storage } = recovered;
-    let state = State::<R>::restore(storage).await?;
+    let state = State::<R>::resume(storage, opened.index.take()).await?;
     recover::tell_restored(&state, &*environment.observer);
     if config.force_new_cluster {
         let forced = force_new_cluster::force(&mut log_store, &state, member_id, config).await;

@@ -11,7 +11,7 @@ use crate::dice::Dice;
 /// etcd's types of records.
 const METADATA: i64 = 1;
 const ENTRY: i64 = 2;
-const STATE: i64 = 3;
+pub(super) const STATE: i64 = 3;
 const CRC: i64 = 4;
 const SNAPSHOT: i64 = 5;
 
@@ -44,16 +44,9 @@ impl Ending {
         dice: &mut Dice,
     ) -> Vec<(String, Vec<u8>)> {
         let Self { applied, term, leader, .. } = *self;
-        let mut log = self.past(Metadata { node_id, cluster_id: self.cluster_id }, dice);
+        let mut log = self.applied_log(node_id, dice);
         let (blank, length) = (Entry::default(), self.tail.len() as u64);
-        let put = Some(PutRequest::new(ABANDONED, ""));
-        let data = InternalRaftRequest { put, ..Default::default() }.encode_to_vec().into();
-        let abandoned = Entry { data, ..Default::default() };
-        log.entry(term, applied, &blank);
-        if dice.percent(50) {
-            log.record(SNAPSHOT, &self.snapshot(applied, dice));
-        }
-        log.record(STATE, &HardState { term, vote: 0, commit: applied });
+        let abandoned = abandoned();
         // The former leader had appended these entries alone.
         if node_id != leader && dice.percent(30) {
             (1..=dice.between(1..=2 + length))
@@ -84,6 +77,18 @@ impl Ending {
         log.files
     }
 
+    /// The log up to the entry `applied`.
+    pub(super) fn applied_log(&self, node_id: u64, dice: &mut Dice) -> Log {
+        let Self { applied, term, .. } = *self;
+        let mut log = self.past(Metadata { node_id, cluster_id: self.cluster_id }, dice);
+        log.entry(term, applied, &Entry::default());
+        if dice.percent(50) {
+            log.record(SNAPSHOT, &self.snapshot(applied, dice));
+        }
+        log.record(STATE, &HardState { term, vote: 0, commit: applied });
+        log
+    }
+
     /// The log before the entry `applied`. Either etcd has removed the first file, or a snapshot from the leader
     /// follows the founding entries. In both cases, the log lacks the later membership changes.
     fn past(&self, owner: Metadata, dice: &mut Dice) -> Log {
@@ -109,6 +114,13 @@ impl Ending {
     }
 }
 
+/// An entry that is never committed.
+pub(super) fn abandoned() -> Entry {
+    let put = Some(PutRequest::new(ABANDONED, ""));
+    let data = InternalRaftRequest { put, ..Default::default() }.encode_to_vec().into();
+    Entry { data, ..Default::default() }
+}
+
 /// An entry that changes the membership.
 pub(super) fn change(kind: ConfChangeType, node_id: u64, member: &serde_json::Value) -> Entry {
     let context = member.to_string().into();
@@ -120,12 +132,12 @@ pub(super) fn change(kind: ConfChangeType, node_id: u64, member: &serde_json::Va
     }
 }
 
-struct Log {
+pub(super) struct Log {
     owner: Metadata,
     /// The sequence number of the first file.
     first: usize,
     crc: u32,
-    files: Vec<(String, Vec<u8>)>,
+    pub(super) files: Vec<(String, Vec<u8>)>,
 }
 
 impl Log {
@@ -136,18 +148,18 @@ impl Log {
     }
 
     /// Begins a new file.
-    fn cut(&mut self, index: u64) {
+    pub(super) fn cut(&mut self, index: u64) {
         let sequence = self.first + self.files.len();
         self.files.push((format!("{sequence:016x}-{index:016x}.wal"), Vec::new()));
         self.record(CRC, &());
         self.record(METADATA, &self.owner.clone());
     }
 
-    fn entry(&mut self, term: u64, index: u64, entry: &Entry) {
+    pub(super) fn entry(&mut self, term: u64, index: u64, entry: &Entry) {
         self.record(ENTRY, &Entry { term, index, ..entry.clone() });
     }
 
-    fn record(&mut self, kind: i64, content: &impl Message) {
+    pub(super) fn record(&mut self, kind: i64, content: &impl Message) {
         let data = content.encode_to_vec();
         self.crc = crc32c::crc32c_append(self.crc, &data);
         let record = Record { r#type: kind, crc: self.crc, data: data.into() }.encode_to_vec();

@@ -1,8 +1,10 @@
-//! The drill in which the cluster turns out to be a killed etcd cluster, and takes over its files.
+//! The drill in which the cluster turns out to be a killed or running etcd cluster, and takes over its files.
 //!
 //! A snapshot serves as etcd's database. The logs continue after it, and differ from member to member.
 
 mod etcd_log;
+mod live;
+mod running_etcd;
 mod tail;
 
 use std::sync::Arc;
@@ -17,7 +19,6 @@ use sim::SimRuntime;
 use sim::disk::{Mount, SimDisk};
 
 use self::etcd_log::Ending;
-use self::tail::Tail;
 use super::Instructor;
 use super::requests::{accepted, answer, download_snapshot};
 use crate::run::DETAILS;
@@ -44,13 +45,15 @@ impl Instructor {
         let database = download_snapshot(&self.connect(source).await?).await?;
         let stored = SnapshotContent::open(&&database[..]).and_then(|content| content.membership());
         let stored = stored.map_err(|error| Trouble::Violation(format!("a snapshot: {error}")))?;
-        let tail = self.draw_tail(source).await?;
-        let (committed, Tail { entries, states, .. }) = (tail.surely_committed(), tail);
+        // An automatic compaction would change the hashes without an entry in the tail.
+        let is_live = self.plan.auto_compaction.is_zero() && self.dice.percent(50);
+        let tail = self.draw_tail(source, !is_live).await?;
+        let committed = tail.surely_committed();
         let (order, quorum) = (self.shuffled(), self.members.count() / 2 + 1);
         let ids = order.iter().map(|member| self.members.id(*member).ok_or(Trouble::Unsuitable));
         let (voters, acknowledged) = (
             ids.collect::<Checked<Vec<_>>>()?,
-            committed + self.dice.index(states.len() - committed),
+            committed + self.dice.index(tail.states.len() - committed),
         );
         let ending = Ending {
             cluster_id,
@@ -58,17 +61,21 @@ impl Instructor {
             term: stored.term.unwrap_or_default(),
             leader: voters[0],
             voters,
-            tail: entries,
+            tail: tail.entries.clone(),
             acknowledged: acknowledged as u64,
         };
         cluster.observed().tolerate_violations();
         order.iter().for_each(|member| cluster.lose_disk(*member));
-        for (place, (member, id)) in order.into_iter().zip(&ending.voters).enumerate() {
-            let mut files = ending.files(*id, place < quorum, &mut self.dice);
-            files.push(("db".to_owned(), database.clone()));
-            self.convert(member, files, &ending.voters).await?;
-        }
-        let mut allowed = states[acknowledged..].to_vec();
+        let mut allowed = if is_live {
+            Box::pin(self.move_live(&order, (ending, tail), database)).await?
+        } else {
+            for (place, (member, id)) in order.into_iter().zip(&ending.voters).enumerate() {
+                let mut files = ending.files(*id, place < quorum, &mut self.dice);
+                files.push(("db".to_owned(), database.clone()));
+                self.convert(member, files, &ending.voters).await?;
+            }
+            tail.states[acknowledged..].to_vec()
+        };
         for (place, member) in self.shuffled().into_iter().enumerate() {
             cluster.restart(member);
             if place + 1 >= quorum {
@@ -95,6 +102,11 @@ impl Instructor {
         self.dice.shuffled(self.members.all().collect())
     }
 
+    fn new_disk(&self, name: &str, member: usize) -> SimDisk {
+        let world = &self.members.world;
+        SimDisk::new(&format!("{name}-{member}"), world.streams(), world.trace().clone())
+    }
+
     /// Converts etcd's `files` onto the member's disk. The first attempts lose power.
     async fn convert(
         &mut self,
@@ -102,11 +114,8 @@ impl Instructor {
         files: Vec<(String, Vec<u8>)>,
         voters: &[u64],
     ) -> Checked {
-        let world = &self.members.world;
-        let new_disk = |name| {
-            SimDisk::new(&format!("{name}-{member}"), world.streams(), world.trace().clone())
-        };
-        let (etcd, scratch) = (Arc::new(new_disk("etcd").mount()), new_disk("takeover"));
+        let (etcd, scratch) =
+            (Arc::new(self.new_disk("etcd", member).mount()), self.new_disk("takeover", member));
         write_all(&*etcd, &files.into_iter().collect()).expect("the disk has no fault");
         let folders = Folders { snap: etcd.clone(), wal: etcd };
         let failed = |error| Trouble::Violation(format!("member {member}: {error}"));
@@ -130,13 +139,19 @@ impl Instructor {
             }
         }
         scratch.power_loss_at(NEVER);
+        self.adopt_files(member, &scratch, folders).await
+    }
+
+    /// Copies the durable result of a takeover onto the member's disk.
+    async fn adopt_files(&self, member: usize, scratch: &SimDisk, folders: Folders) -> Checked {
+        let failed = |error| Trouble::Violation(format!("member {member}: {error}"));
         scratch.power_loss();
         let has_changes = takeover::has_changes::<SimRuntime>(Arc::new(scratch.mount()), folders);
         require(!has_changes.await.map_err(failed)?, || {
             format!("the takeover of member {member} cannot be undone before its first start")
         })?;
         let disk = self.members.host(member).disk().mount();
-        write_all(&disk, &files_of(&scratch)).expect("the disk has no fault");
+        write_all(&disk, &files_of(scratch)).expect("the disk has no fault");
         Ok(())
     }
 }

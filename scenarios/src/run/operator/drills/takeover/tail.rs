@@ -3,6 +3,7 @@
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::*;
 use detcd_api::raftpb::{ConfChangeType, Entry, EntryType};
+use detcd_node::takeover::live::KeyHash;
 use prost::Message;
 use prost_reflect::{DynamicMessage, Value};
 use serde_json::json;
@@ -42,12 +43,13 @@ const FIXED_HASH: &str = "aGFzaA==";
 /// A learner that never starts.
 const LEARNER: u64 = 7;
 
-/// The entries, and the state before each entry and after the last one.
+/// The entries, and the state and hash before each entry and after the last one.
 pub(super) struct Tail {
     pub(super) entries: Vec<Entry>,
     pub(super) states: Vec<String>,
+    pub(super) hashes: Vec<KeyHash>,
     /// The live cluster did not run the entries before this index, so only the state after all of them is known.
-    settled: usize,
+    pub(super) settled: usize,
 }
 
 impl Tail {
@@ -81,11 +83,16 @@ impl Instructor {
         Ok(())
     }
 
-    pub(super) async fn draw_tail(&mut self, member: usize) -> Checked<Tail> {
+    pub(super) async fn draw_tail(
+        &mut self,
+        member: usize,
+        changes_members: bool,
+    ) -> Checked<Tail> {
         let channel = self.channel(member).await?;
         let connection = Connection::new(channel, Protocol::default());
-        let mut tail =
-            Tail { entries: Vec::new(), states: vec![self.state(member).await?], settled: 0 };
+        let (states, hashes) =
+            (vec![self.state(member).await?], vec![self.key_hash(member).await?]);
+        let mut tail = Tail { entries: Vec::new(), states, hashes, settled: 0 };
         // These entries would fail under NOSPACE, or if users already exist.
         if self.dice.percent(40)
             && !tail.states[0].contains(", user")
@@ -100,13 +107,14 @@ impl Instructor {
         ]
         .into_iter();
         for _ in 0..self.dice.below(40) {
-            let entry = match self.dice.percent(5) {
+            let entry = match changes_members && self.dice.percent(5) {
                 true => changes.next().map(change_learner),
                 false => self.execute(member, &connection).await?,
             };
             if let Some(entry) = entry {
                 tail.entries.push(entry);
                 tail.states.push(self.state(member).await?);
+                tail.hashes.push(self.key_hash(member).await?);
             }
         }
         Ok(tail)
@@ -151,10 +159,11 @@ impl Instructor {
             "a put",
             answer(self.connect(member).await?.kv().put(PutRequest::new("by root", ""))).await,
         )?;
-        let state = self.state(member).await?;
+        let (state, hash) = (self.state(member).await?, self.key_hash(member).await?);
         for request in requests {
             tail.entries.push(Entry { data: request.encode_to_vec().into(), ..Default::default() });
             tail.states.push(state.clone());
+            tail.hashes.push(hash);
         }
         tail.settled = tail.entries.len();
         Ok(())
@@ -187,6 +196,14 @@ impl Instructor {
         let mut logged = DynamicMessage::new(kind);
         logged.set_field(&field.expect("etcd logs this request"), Value::Message(request));
         Ok(Some(Entry { data: logged.encode_to_vec().into(), ..Default::default() }))
+    }
+
+    async fn key_hash(&self, member: usize) -> Checked<KeyHash> {
+        let mut maintenance = self.connect(member).await?.maintenance();
+        let found =
+            accepted("the hash", answer(maintenance.hash_kv(HashKvRequest::default())).await)?;
+        let revision = found.header.unwrap_or_default().revision;
+        Ok(KeyHash { revision, compact_revision: found.compact_revision, hash: found.hash })
     }
 
     /// Describes the keys, leases, alarms, users and roles.

@@ -1,0 +1,123 @@
+//! `detcd takeover live` replaces a running etcd member, and then runs as that member.
+
+mod checks;
+mod client;
+mod etcd;
+mod process;
+
+use std::sync::Arc;
+
+use detcd_ctl::cli::Global;
+use detcd_node::config::Config;
+use detcd_node::runtime::Disk;
+use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_node::state::LoadedIndex;
+use detcd_node::takeover::live::{self, MoveError};
+
+use self::etcd::RunningEtcd;
+use self::process::Process;
+use crate::client_gate::ClientGate;
+use crate::complain;
+use crate::data_dir::DataDir;
+use crate::settings::Invocation;
+use crate::takeover::enter_process;
+
+#[derive(Debug)]
+pub(crate) struct Move {
+    /// The arguments and variables of etcd, which configure the member.
+    pub(crate) invocation: Invocation,
+    process: Process,
+    credentials: Global,
+}
+
+impl Move {
+    /// Changes to etcd's working directory.
+    pub(crate) fn of_process(pid: &str) -> Result<Self, Vec<String>> {
+        let credentials = client::credentials().map_err(|problem| vec![problem])?;
+        let invocation = enter_process(pid)?;
+        let process =
+            Process::open(pid).map_err(|error| vec![format!("process {pid}: {error}")])?;
+        Ok(Self { invocation, process, credentials })
+    }
+
+    /// Checks what must hold before this process creates any file.
+    pub(crate) fn check(&self, place: &DataDir) -> Result<(), String> {
+        checks::check_process(self.process.id(), place)
+    }
+
+    /// Returns when etcd has ended. Without an index, the caller's ordinary takeover has to convert etcd's files.
+    pub(crate) async fn run(
+        &self,
+        (place, disk): (&DataDir, &Arc<dyn Disk>),
+        config: &Config,
+        gate: &ClientGate,
+    ) -> Result<Option<LoadedIndex>, String> {
+        let mut interruption = Interruption { process: &self.process, disk, is_over: false };
+        let staging = async {
+            live::discard(&**disk)?;
+            let etcd =
+                RunningEtcd::new(self, place, config, gate).await.map_err(MoveError::Etcd)?;
+            let (folders, ttl_min) = (place.etcd_folders(), config.lease_ttl_min());
+            let index = live::stage::<TokioRuntime>(disk.clone(), folders, ttl_min, &etcd).await?;
+            // `etcd` holds the lock on etcd's database, until its files are out of reach.
+            place.prepare(disk, config).await.map_err(MoveError::Etcd)?;
+            Ok(index)
+        };
+        let index = match staging.await {
+            Ok(index) => Some(index),
+            Err(error @ MoveError::LeftBehind) => {
+                say(&format!("{error}; killing etcd, and converting its files"));
+                self.process.kill().await?;
+                None
+            }
+            Err(error) if self.process.was_killed() => {
+                say(&format!("{error}; converting etcd's files from the beginning"));
+                gate.inherit(Vec::new());
+                None
+            }
+            Err(error) => {
+                say(&error.to_string());
+                return Err("the live takeover has failed".to_owned());
+            }
+        };
+        interruption.is_over = true;
+        Ok(index)
+    }
+}
+
+/// Cleans up and advises the operator after an error or a signal.
+struct Interruption<'a> {
+    process: &'a Process,
+    disk: &'a Arc<dyn Disk>,
+    is_over: bool,
+}
+
+impl Drop for Interruption<'_> {
+    fn drop(&mut self) {
+        if self.is_over {
+            return;
+        }
+        // After the kill, another thread may be activating the files.
+        if self.process.was_killed() {
+            return say("etcd was killed. To go on, start detcd here with etcd's flags");
+        }
+        if let Err(error) = live::discard(&**self.disk) {
+            say(&format!("cannot remove the files *.taken-over: {error}"));
+        }
+        say(match self.process.is_running() {
+            true => {
+                "etcd keeps running, and its data is unchanged. To go on, run this command again"
+            }
+            false => "etcd's data is unchanged. To go on, start etcd, and run this command again",
+        });
+    }
+}
+
+pub(crate) fn announce_success() {
+    say("this process is now the member. Make its service start detcd instead of etcd");
+}
+
+/// Writes to stderr, because the log follows etcd's flags and may be hidden from the operator.
+fn say(text: &str) {
+    complain(&[text.to_owned()]);
+}

@@ -1,0 +1,119 @@
+//! Takes over a running etcd member, with a pause that does not grow with the data.
+//!
+//! Each member converts a snapshot into a `standby` database, and applies the committed entries of etcd's log to it.
+//! When all members are ready (`roll_call`), each kills its etcd and converts the rest of the log. To Raft, that is a
+//! crash and a restart, as in any takeover. So the roll call only keeps the pause short; safety does not depend on it.
+
+mod compare;
+mod etcd;
+mod roll_call;
+mod signal;
+mod standby;
+mod tail;
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use detcd_etcd_format::log::LogError;
+use detcd_runtime::{Disk, Runtime};
+use detcd_state::LoadedIndex;
+use futures_util::future::{BoxFuture, join};
+
+use self::standby::Standby;
+use super::staging::{self, Staging};
+use super::{Folders, TakeoverError, begin_log, end_log};
+
+pub use self::etcd::{Etcd, KeyHash, Progress};
+pub use self::signal::Signal;
+
+/// etcd serves this long after the decision to switch, so that the decision reaches every member's log.
+const GRACE: Duration = Duration::from_millis(300);
+
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum MoveError {
+    #[error(transparent)]
+    Files(TakeoverError),
+    #[error("{0}")]
+    Etcd(String),
+    #[error(
+        "etcd's log no longer continues the copy ({0}): the member has fallen behind its leader, or needs a higher \
+         --max-wals"
+    )]
+    Overtaken(LogError),
+    #[error("the copy differs from etcd in {0}")]
+    Differs(String),
+    #[error("the members of the cluster have changed")]
+    MembersChanged,
+    #[error("etcd has no quorum, because other members run detcd")]
+    LeftBehind,
+}
+
+impl<E: Into<TakeoverError>> From<E> for MoveError {
+    fn from(error: E) -> Self {
+        match error.into() {
+            TakeoverError::Log(gap @ (LogError::Gap { .. } | LogError::Missing { .. })) => {
+                Self::Overtaken(gap)
+            }
+            error => Self::Files(error),
+        }
+    }
+}
+
+/// Like [`stage`](super::stage), but etcd serves until all members are ready, and is then killed.
+///
+/// After an error or a crash, etcd's files are intact. The next takeover of either kind removes the leftovers.
+pub fn stage<R: Runtime>(
+    disk: Arc<dyn Disk>,
+    folders: Folders,
+    lease_ttl_min: i64,
+    etcd: &dyn Etcd,
+) -> BoxFuture<'_, Result<LoadedIndex, MoveError>> {
+    Box::pin(async move {
+        let old = disk.clone();
+        R::blocking(move || discard(&*old)).await?;
+        roll_call::refuse_if_left_behind::<R>(&folders, etcd).await?;
+        let staged: Arc<dyn Disk> = Arc::new(Staging { disk: disk.clone() });
+        let mut standby = Standby::<R>::create(&staged, &folders, lease_ttl_min, etcd).await?;
+        let agreed = async {
+            compare::compare(&mut standby, &folders, etcd).await?;
+            roll_call::until_switch(&mut standby, etcd).await
+        };
+        if let Err(error) = agreed.await {
+            standby.state.storage().stop().await;
+            return Err(error);
+        }
+        let index = switch(standby, staged, etcd).await?;
+        R::blocking(move || staging::complete(&*disk)).await?;
+        Ok(index)
+    })
+}
+
+/// Removes the files of an unfinished [`stage`]. This blocks the thread.
+pub fn discard(disk: &dyn Disk) -> io::Result<()> {
+    if staging::is_staged(disk)? {
+        return Err(io::Error::other("an earlier takeover is complete, except for its last step"));
+    }
+    staging::discard(disk)
+}
+
+/// The database stays at the entry with the decision. So all new logs begin at one index, and no member needs a
+/// snapshot from its first leader.
+async fn switch<R: Runtime>(
+    standby: Standby<R>,
+    staged: Arc<dyn Disk>,
+    etcd: &dyn Etcd,
+) -> Result<LoadedIndex, MoveError> {
+    etcd.report(Progress::Switching);
+    let position = standby.state.last_applied().position;
+    let closing = async {
+        let index = standby.state.close().await?;
+        Ok::<_, MoveError>((index, begin_log::<R>(staged, standby.owner, position).await?))
+    };
+    let (index, log) = join(closing, R::sleep(GRACE)).await.0?;
+    etcd.kill().await.map_err(MoveError::Etcd)?;
+    let (state, entries) = standby.rest_of_log().await?;
+    end_log(log, position, state, entries).await?;
+    Ok(index)
+}

@@ -1,0 +1,176 @@
+//! A database that follows a running etcd member.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use detcd_api::raftpb::{Entry, EntryType, HardState};
+use detcd_etcd_format::SnapshotContent;
+use detcd_etcd_format::log::EtcdLog;
+use detcd_machine::{Command, Machine};
+use detcd_raft::{LogId, codec};
+use detcd_runtime::{Disk, File, Runtime};
+use detcd_state::{State, Step};
+use detcd_storage::{self as storage, Storage};
+use detcd_wal as wal;
+use futures_util::TryStreamExt as _;
+use openraft::vote::leader_id_std::CommittedLeaderId;
+use openraft_rt::{Instant, Select2, Watch};
+
+use super::tail::Tail;
+use super::{Etcd, MoveError, Progress, Signal};
+use crate::takeover::cross_check::{self, Stored};
+use crate::takeover::members::Members;
+use crate::takeover::source::DatabaseFile;
+use crate::takeover::{
+    Folders, RaftState, TakeoverError, convert_entry, last_applied, request, write_database,
+};
+
+const SNAPSHOT_FILE: &str = "etcd-snapshot";
+/// One large sync would stall etcd's writes on the same disk.
+const SYNC_BYTES: usize = 16 << 20;
+const POLL: Duration = Duration::from_millis(10);
+/// How long an entry that etcd has applied may be missing from its log.
+const LOG_PATIENCE: Duration = Duration::from_secs(30);
+
+pub(super) struct Standby<R: Runtime> {
+    pub(super) state: Arc<State<R>>,
+    pub(super) owner: wal::Identity,
+    pub(super) members: Members,
+    tail: Tail,
+    committed: VecDeque<Entry>,
+    lease_ttl_min: i64,
+}
+
+impl<R: Runtime> Standby<R> {
+    pub(super) async fn create(
+        disk: &Arc<dyn Disk>,
+        folders: &Folders,
+        lease_ttl_min: i64,
+        etcd: &dyn Etcd,
+    ) -> Result<Self, MoveError> {
+        etcd.report(Progress::Copying);
+        let snapshot = Arc::new(DatabaseFile(download::<R>(disk.clone(), etcd).await?));
+        etcd.report(Progress::Converting);
+        let file = snapshot.clone();
+        let stored = R::blocking(move || SnapshotContent::open(&*file)?.membership()).await?;
+        let mut tail = Tail::new(folders.clone(), stored.applied);
+        tail.read::<R>().await?;
+        let owner = tail.log.owner()?;
+        let (cluster_id, member_id) = (owner.cluster_id, owner.node_id);
+        let target = disk.clone();
+        let folders = folders.clone();
+        let (members, tail) =
+            R::blocking(move || (convert(&*target, &snapshot, &folders, &tail), tail)).await;
+        let members = members?;
+        // Commits need not wait for a log: a crash discards this database.
+        let (_, durable) = R::Watch::channel(Some(u64::MAX));
+        let identity = storage::Identity { cluster_id, member_id };
+        let (storage, _) =
+            Storage::<R>::open(disk.clone(), identity, storage::Options::default(), durable)
+                .await?;
+        let state = State::restore(storage).await?;
+        let owner = wal::Identity { cluster_id, member_id };
+        Ok(Self { state, owner, members, tail, committed: VecDeque::new(), lease_ttl_min })
+    }
+
+    /// Waits until a committed entry can be applied. Returns false after the deadline.
+    pub(super) async fn has_entry_by(&mut self, deadline: R::Instant) -> Result<bool, MoveError> {
+        while self.committed.is_empty() && R::Instant::now() < deadline {
+            R::sleep(POLL).await;
+            self.tail.read::<R>().await?;
+            self.committed.extend(self.tail.log.take_committed());
+        }
+        Ok(!self.committed.is_empty())
+    }
+
+    /// Applies the next entry, which etcd must have committed. Returns its signal, unless etcd has refused the sender.
+    pub(super) async fn apply_next(&mut self) -> Result<Option<Signal>, MoveError> {
+        self.has_entry_by(R::Instant::now() + LOG_PATIENCE).await?;
+        let Some(entry) = self.committed.pop_front() else {
+            let (file, offset) = (self.tail.log.file(), self.tail.log.offset());
+            return Err(MoveError::Etcd(format!(
+                "etcd accepts writes, but its log ends at offset {offset} of {file}; check its disk"
+            )));
+        };
+        if entry.r#type() != EntryType::EntryNormal {
+            return Err(MoveError::MembersChanged);
+        }
+        let Entry { term, index, data, .. } = entry;
+        let command = request::command(&data, self.lease_ttl_min)
+            .map_err(|source| TakeoverError::Entry { index, source })?;
+        let step = command.as_ref().map_or(Step::Blank, |(by, command)| Step::Command(by, command));
+        let position = codec::position(LogId { leader_id: CommittedLeaderId::new(term), index });
+        let advanced = self.state.advance(position, step, |_| ()).await?;
+        Ok(match (command, advanced.applied) {
+            (Some((_, Command::DeleteRange(delete))), Some(applied)) if applied.outcome.is_ok() => {
+                Signal::from_key(&delete.key)
+            }
+            _ => None,
+        })
+    }
+
+    /// Removes the compacted rows. This never runs beside a switch, because the index and the rows differ meanwhile.
+    pub(super) async fn compact(&mut self) -> Result<(), MoveError> {
+        let done = self.state.compacted(self.state.with_machine(Machine::compact_revision));
+        match R::select2(Box::pin(done), Box::pin(self.state.compact())).await {
+            Select2::First(done) => Ok(done?),
+            Select2::Second(()) => Err(self.state.storage().failed().await.into()),
+        }
+    }
+
+    /// Converts all entries that the database lacks, committed or not. etcd must have ended.
+    pub(super) async fn rest_of_log(mut self) -> Result<(HardState, Vec<wal::Entry>), MoveError> {
+        self.tail.read::<R>().await?;
+        let log = self.tail.log.finish()?;
+        let mut entries = Vec::new();
+        for entry in self.committed.iter().chain(&log.entries) {
+            let entry = convert_entry::<R>(entry, &mut self.members, self.lease_ttl_min)?;
+            entries.push(codec::entry_to_wal::<R>(&entry));
+        }
+        Ok((log.state, entries))
+    }
+}
+
+async fn download<R: Runtime>(
+    disk: Arc<dyn Disk>,
+    etcd: &dyn Etcd,
+) -> Result<Arc<dyn File>, MoveError> {
+    let file = R::blocking(move || disk.open(SNAPSHOT_FILE, true)).await?;
+    let (mut pieces, mut written, mut is_complete) = (etcd.snapshot(), 0, false);
+    while !is_complete {
+        let mut batch = Vec::new();
+        while !is_complete && batch.len() < SYNC_BYTES {
+            match pieces.try_next().await.map_err(MoveError::Etcd)? {
+                Some(piece) => batch.extend_from_slice(&piece),
+                None => is_complete = true,
+            }
+        }
+        let (file, offset) = (file.clone(), written);
+        written += batch.len() as u64;
+        R::blocking(move || file.write_at(offset, &batch).and_then(|()| file.sync())).await?;
+    }
+    Ok(file)
+}
+
+/// Replaces the snapshot by a database, and returns the members.
+fn convert(
+    disk: &dyn Disk,
+    snapshot: &DatabaseFile,
+    folders: &Folders,
+    tail: &Tail,
+) -> Result<Members, TakeoverError> {
+    let content = SnapshotContent::open(snapshot)?;
+    let (stored, conf_state) = (content.membership()?, content.conf_state()?);
+    let term = tail.log.applied_term().or(stored.term).filter(|_| stored.applied > 0);
+    let term = term.ok_or(TakeoverError::NeverStarted)?;
+    let database = Stored { membership: &stored, conf_state: conf_state.as_ref() };
+    let members = cross_check::members(folders, &database, &tail.log.history())?;
+    let last_applied = last_applied(&members, term, stored.applied)?;
+    let log = EtcdLog { owner: tail.log.owner()?, ..EtcdLog::default() };
+    let is_alone = members.voting().ids().eq([&log.owner.node_id]);
+    let raft = RaftState { stored, log, members, last_applied, entries: Vec::new(), is_alone };
+    write_database(disk, &content, &raft)?;
+    disk.remove(SNAPSHOT_FILE)?;
+    Ok(raft.members)
+}
