@@ -32,12 +32,14 @@ pub(crate) struct DataDir {
     pub(crate) path: PathBuf,
     /// The value of `--wal-dir`; `None` if the write-ahead log is in the data directory.
     pub(crate) wal: Option<PathBuf>,
+    /// Whether this process replaces a running etcd, and so already has that etcd's ports.
+    has_ports: bool,
 }
 
 impl DataDir {
     pub(crate) fn of(settings: &Settings) -> Self {
         let wal = Some(&settings.wal_dir).filter(|wal| !wal.is_empty()).map(PathBuf::from);
-        Self { path: settings.data_dir.clone().into(), wal }
+        Self { path: settings.data_dir.clone().into(), wal, has_ports: settings.moving.is_some() }
     }
 
     pub(crate) fn member(&self) -> PathBuf {

@@ -30,14 +30,8 @@ pub(crate) async fn check_credentials(
 
 /// Checks that the member can listen on its URLs. While etcd runs, they are expected to be in use.
 pub(crate) async fn check_addresses(config: &Config, etcd_runs: bool) -> Result<(), String> {
-    let urls = [
-        &config.listen_peer_urls,
-        &config.listen_client_urls,
-        &config.listen_client_http_urls,
-        &config.listen_metrics_urls,
-    ];
     let begin = Instant::now();
-    for url in urls.into_iter().flatten() {
+    for url in listen_urls(config) {
         let address = Url::parse(url).map_err(|error| error.to_string())?.address();
         while let Err(error) = try_address(&address).await {
             match error.kind() {
@@ -50,6 +44,17 @@ pub(crate) async fn check_addresses(config: &Config, etcd_runs: bool) -> Result<
         }
     }
     Ok(())
+}
+
+pub(crate) fn listen_urls(config: &Config) -> impl Iterator<Item = &String> {
+    [
+        &config.listen_peer_urls,
+        &config.listen_client_urls,
+        &config.listen_client_http_urls,
+        &config.listen_metrics_urls,
+    ]
+    .into_iter()
+    .flatten()
 }
 
 async fn try_address(address: &str) -> io::Result<()> {

@@ -38,11 +38,13 @@ One member crashes with its command, and starts as detcd. The other two complete
   no write, event or lease was lost
   $ crash m1 d2 d3 && rm -r m?.etcd puts
 
-A member that the others have left behind follows them at once.
+A member that the others have left behind follows them at once. A supervisor keeps trying to restart its etcd.
 
   $ SERVER=$real cluster && start_observer
   $ crash m1 m2 && member 1 && member 2 && ready m1 m2
-  $ move 3 && moved 3 && grep -m1 ^detcd: d3.log && verdict
+  $ mapfile -d '' command </proc/${pids[m3]}/cmdline
+  $ supervise() { for _ in $(seq 600); do "${command[@]}"; sleep 0.1; done; }
+  $ start supervisor supervise && move 3 && moved 3 && stop supervisor && grep -m1 ^detcd: d3.log && verdict
   detcd: etcd has no quorum, because other members run detcd; killing etcd, and converting its files
   no write, event or lease was lost
   $ crash m1 m2 d3

@@ -15,6 +15,13 @@ pub struct LoadedIndex {
     last_applied: LastApplied,
 }
 
+impl LoadedIndex {
+    /// Whether the index is from the database's last commit.
+    pub fn fits<R: Runtime>(&self, storage: &Storage<R>) -> bool {
+        storage.durable().as_ref() == Some(&self.last_applied)
+    }
+}
+
 impl<R: Runtime> State<R> {
     /// Commits and closes the database, and leaves this state empty. No other task may use the state, and no
     /// compaction may have been interrupted.
@@ -30,7 +37,7 @@ impl<R: Runtime> State<R> {
         storage: Storage<R>,
         index: Option<LoadedIndex>,
     ) -> Result<Arc<Self>, Error> {
-        match index.filter(|index| storage.durable().as_ref() == Some(&index.last_applied)) {
+        match index.filter(|index| index.fits(&storage)) {
             Some(index) => Ok(Self::new(storage, index.machine)),
             None => Self::restore(storage).await,
         }

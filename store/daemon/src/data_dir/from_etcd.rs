@@ -132,7 +132,7 @@ async fn stage(place: &DataDir, disk: &Arc<dyn Disk>, config: &Config) -> Result
     let _lock = place.when_free(|| lock(database.clone())).await.map_err(cannot(&member))?;
     let has_peers = place.check_takeover(config, false).await?.has_peers();
     preflight::check_credentials(config, has_peers).await?;
-    preflight::check_addresses(config, false).await?;
+    preflight::check_addresses(config, place.has_ports).await?;
     let taken =
         takeover::stage::<TokioRuntime>(disk.clone(), folders, config.lease_ttl_min()).await;
     let taken = taken.map_err(|error| explain(&error, &member))?;

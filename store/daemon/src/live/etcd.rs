@@ -95,11 +95,7 @@ impl Etcd for RunningEtcd<'_> {
 
     fn kill(&self) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async {
-            // A gRPC client that finds a port closed waits a second. `new` has warned if the sockets are out of reach.
-            self.gate.inherit(self.moving.process.listeners().unwrap_or_default());
-            tracing::info!("killing etcd");
-            self.moving.process.kill().await?;
-            tracing::info!("etcd has ended");
+            self.moving.kill_etcd(self.config, self.gate).await?;
             // A restarted etcd could vote or acknowledge entries after its log was read.
             let lock = self.place.lock_out_etcd().await;
             *self.lock.lock().unwrap_or_else(PoisonError::into_inner) = lock.map_err(|error| {

@@ -5,22 +5,23 @@ mod client;
 mod etcd;
 mod process;
 
+use std::net::TcpListener;
 use std::sync::Arc;
 
 use detcd_ctl::cli::Global;
-use detcd_node::config::Config;
-use detcd_node::runtime::Disk;
+use detcd_node::config::{Config, Url};
 use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_node::runtime::{Disk, UNIX_PREFIX};
 use detcd_node::state::LoadedIndex;
 use detcd_node::takeover::live::{self, MoveError};
 
 use self::etcd::RunningEtcd;
 use self::process::Process;
 use crate::client_gate::ClientGate;
-use crate::complain;
 use crate::data_dir::DataDir;
 use crate::settings::Invocation;
 use crate::takeover::enter_process;
+use crate::{complain, preflight};
 
 #[derive(Debug)]
 pub(crate) struct Move {
@@ -45,7 +46,25 @@ impl Move {
         checks::check_process(self.process.id(), place)
     }
 
-    /// Returns when etcd has ended. Without an index, the caller's ordinary takeover has to convert etcd's files.
+    /// Keeps etcd's ports. A restarted etcd must not get them, and a gRPC client that finds a port closed waits a second.
+    async fn kill_etcd(&self, config: &Config, gate: &ClientGate) -> Result<(), String> {
+        let mut listeners = self.process.listeners().unwrap_or_default();
+        tracing::info!("killing etcd");
+        self.process.kill().await?;
+        tracing::info!("etcd has ended");
+        if listeners.is_empty() {
+            let addresses = preflight::listen_urls(config)
+                .filter_map(|url| Some(Url::parse(url).ok()?.address()));
+            // The member's start reports an address that cannot be bound.
+            listeners.extend(
+                addresses.filter(|it| !it.starts_with(UNIX_PREFIX)).flat_map(TcpListener::bind),
+            );
+        }
+        gate.inherit(listeners);
+        Ok(())
+    }
+
+    /// Returns when etcd has ended and its files are converted. A conversion from the beginning leaves no index.
     pub(crate) async fn run(
         &self,
         (place, disk): (&DataDir, &Arc<dyn Disk>),
@@ -67,12 +86,11 @@ impl Move {
             Ok(index) => Some(index),
             Err(error @ MoveError::LeftBehind) => {
                 say(&format!("{error}; killing etcd, and converting its files"));
-                self.process.kill().await?;
+                self.kill_etcd(config, gate).await?;
                 None
             }
             Err(error) if self.process.was_killed() => {
                 say(&format!("{error}; converting etcd's files from the beginning"));
-                gate.inherit(Vec::new());
                 None
             }
             Err(error) => {
@@ -80,6 +98,9 @@ impl Move {
                 return Err("the live takeover has failed".to_owned());
             }
         };
+        if index.is_none() {
+            place.prepare(disk, config).await?;
+        }
         interruption.is_over = true;
         Ok(index)
     }

@@ -198,7 +198,9 @@ async fn bring_up<R: Runtime>(
         tasks.until_stop(cluster_tasks::campaign(raft.clone(), replica.clone()));
     }
     until_known(&replica, (is_new, opened.has_rejoined), &removed, (&raft, &log)).await?;
-    data_checks::defragment(&replica).await;
+    if !is_hurried {
+        data_checks::defragment(&replica).await;
+    }
     let answering = (pages.clone(), &replica);
     let clients = listen::to_clients(&config, &environment, answering, &hub, to_clients).await?;
     data_tasks::spawn(&tasks, &replica, &raft, lessor, state);

@@ -149,7 +149,7 @@ fn fits_database<R: Runtime>(
         let (_, durable) = R::Watch::channel(None);
         let (storage, _) =
             Storage::<R>::open(disk, owner, storage::Options::default(), durable).await?;
-        let mut summaries = Vec::new();
+        let (is_reused, mut summaries) = (index.fits(&storage), Vec::new());
         for index in [Some(index), None] {
             let state = State::resume(storage.clone(), index).await?;
             let machine =
@@ -157,6 +157,6 @@ fn fits_database<R: Runtime>(
             summaries.push((machine, state.hash_at(0).await.ok()));
         }
         storage.stop().await;
-        Ok(summaries[0] == summaries[1])
+        Ok(is_reused && summaries[0] == summaries[1])
     })
 }
