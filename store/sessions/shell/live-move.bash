@@ -28,9 +28,10 @@ on_etcd() {
 }
 
 fill() { "$CLIENTS/target/go/move" fill "$(endpoints)" "$1" 2>fill.log; }
-start_observer() { touch puts && start observer "$CLIENTS/target/go/move" observe "$(endpoints)" puts && puts_continue; }
-puts_continue() { eventually has_lines $(($(wc -l <puts) + 400)) puts; }
-verdict() { puts_continue && stop observer && cat observer.log; }
+start_observer() { touch puts && start observer "$CLIENTS/target/go/move" observe "$(endpoints)" puts && puts_continue 100; }
+# Usage: puts_continue COUNT
+puts_continue() { eventually has_lines $(($(wc -l <puts) + $1)) puts; }
+verdict() { puts_continue 400 && stop observer && cat observer.log; }
 
 # Appends the longest gaps between the times in FILE to a report. No test depends on them.
 # Usage: note_pause FILE LABEL

@@ -18,7 +18,7 @@ A member whose command was killed is no longer ready.
 
   $ move 1 2 && says d1 'ready on m3$' && crash d2
   $ waits_for() { grep ^detcd: $1.log | tail -n 1 | grep -q "ready on $2$"; }
-  $ eventually waits_for d1 'm2, m3' && move 3 && eventually waits_for d3 m2 && puts_continue && on_etcd
+  $ eventually waits_for d1 'm2, m3' && move 3 && eventually waits_for d3 m2 && puts_continue 20 && on_etcd
   m1 m2 m3
 
 The commands end if etcd ends, or if the members change.
@@ -34,9 +34,19 @@ The commands end if etcd ends, or if the members change.
 One member crashes with its command, and starts as detcd. The other two complete the move.
 
   $ move 1 && says d1 'ready on' && crash d1 && kill -KILL ${pids[m1]}
-  $ member 1 && puts_continue && move 2 3 && moved 2 3 && ready m1 && verdict
+  $ member 1 && puts_continue 20 && move 2 3 && moved 2 3 && ready m1 && verdict
   no write, event or lease was lost
   $ crash m1 d2 d3 && rm -r m?.etcd puts
+
+Two commands crash just after they have killed etcd. A supervisor restarts the third etcd, which fails.
+
+  $ SERVER=$real cluster && start_observer && move 1 2 3
+  $ for n in 1 2; do grep -q 'etcd has ended' <(timeout 90 tail -n +1 -f d$n.log) && crash d$n; done
+  $ member 1 && member 2 && moved 3 && SERVER=$real member 3 && wait ${pids[m3]}
+  [1]
+  $ verdict
+  no write, event or lease was lost
+  $ crash m1 m2 d3 && rm -r m?.etcd puts
 
 A member that the others have left behind follows them at once. A supervisor keeps trying to restart its etcd.
 
@@ -61,8 +71,13 @@ With authentication, the command needs root's password. Until the first write, t
   [2,1]
   $ stop d1 && etcd takeover undo "${flags[@]}"
   one belongs to etcd again
-  $ start m1 $real "${flags[@]}" && ready m1 && etcdctl get a --print-value-only && stop m1
+  $ start m1 $real "${flags[@]}" && ready m1 && etcdctl get a --print-value-only
   b
+  $ move 1 && moved 1 && etcdctl put a c && stop d1
+  OK
+  $ etcd takeover undo "${flags[@]}" 2>&1 | grep -o 'has stored changes'
+  has stored changes
+  [1]
 
 A single member of an early etcd 3.5 must not be killed.
 

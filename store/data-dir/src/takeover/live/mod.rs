@@ -1,4 +1,4 @@
-//! Takes over a running etcd member, with a pause that does not grow with the data.
+//! Takes over a running etcd member, and converts its data before the pause.
 //!
 //! Each member converts a snapshot into a `standby` database, and applies the committed entries of etcd's log to it.
 //! When all members are ready (`roll_call`), each kills its etcd and converts the rest of the log. To Raft, that is a
