@@ -42,16 +42,23 @@ pub(crate) enum MemberState {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Incident {
-    /// The process ended without a signal from the test.
-    Ended(ExitStatus),
+    /// The process, which had this disk, ended without a signal from the test.
+    Ended(ExitStatus, Disk),
     /// The process did not end in time after SIGTERM and was killed.
     Lingered(Duration),
+}
+
+impl Incident {
+    /// The process's own disk decides, because the scheduled fault may be over when the test notices the end.
+    pub(crate) fn is_excused(self) -> bool {
+        matches!(self, Self::Ended(_, Disk::Failing(_) | Disk::Full(_)))
+    }
 }
 
 impl Display for Incident {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Ended(status) => write!(out, "ended by itself ({status})"),
+            Self::Ended(status, _) => write!(out, "ended by itself ({status})"),
             Self::Lingered(after) => write!(out, "still ran {} s after SIGTERM", after.as_secs()),
         }
     }
@@ -207,7 +214,7 @@ impl Member {
         if let Some(status) = self.ended()
             && !is_wanted
         {
-            self.incidents.push(Incident::Ended(status));
+            self.incidents.push(Incident::Ended(status, self.disk));
         }
     }
 
@@ -299,5 +306,25 @@ impl Disk {
         let words = ["strace", "-D", "-f", "-q", "--seccomp-bpf", "-o", "/dev/null"];
         let words = words.into_iter().chain(["-e", &trace, "-e", &inject, "--"]);
         words.map(str::to_owned).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_disk_of_the_ended_process_excuses_its_end() {
+        let flags = MemberFlags::on_free_ports("m1", "unused".into()).unwrap();
+        let mut member = Member::new(1, Vec::new(), flags, None, Path::new("unused"));
+        for disk in [Disk::Full(0), Disk::Healthy, Disk::Failing(0), Disk::Slow(POLL)] {
+            let mut process = Process::spawn(&mut Command::new("false")).unwrap();
+            process.wait().unwrap();
+            (member.child, member.disk) = (Some(process), disk);
+            member.look();
+        }
+        let excused: Vec<_> =
+            member.take_incidents().into_iter().map(Incident::is_excused).collect();
+        assert_eq!(excused, [true, false, true, false]);
     }
 }

@@ -94,14 +94,6 @@ impl Injector {
         !self.active.is_empty()
     }
 
-    /// Whether an active disk fault explains why the member's process ended.
-    pub(crate) fn excuses_end(&self, member: usize) -> bool {
-        let mut active = self.active.values();
-        active.any(|fault| {
-            matches!(fault, Fault::FailingDisk(ending, _) | Fault::FullDisk(ending, _) if *ending == member)
-        })
-    }
-
     /// Whether an active fault keeps a member down.
     pub(crate) fn holds_down(&self, member: usize) -> bool {
         condition(self.active.values(), member).is_none()

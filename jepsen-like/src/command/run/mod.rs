@@ -18,7 +18,7 @@ use super::samples::Samples;
 use super::signals::Signals;
 use super::{complain, page, resource_limits, say};
 use crate::backups::Backups;
-use crate::cluster::{Cluster, Incident};
+use crate::cluster::Cluster;
 use crate::faults::{Fault, Injector};
 use crate::tcp::TcpWorld;
 use crate::trials::Record;
@@ -255,9 +255,7 @@ impl Run<'_> {
     /// Reports members that ended unexpectedly, restarts members, takes samples and prints the progress.
     fn look(&mut self) -> io::Result<()> {
         for (member, incident) in self.cluster.take_incidents() {
-            let is_excused =
-                matches!(incident, Incident::Ended(_)) && self.injector.excuses_end(member);
-            if !is_excused {
+            if !incident.is_excused() {
                 let words = self.cluster.member(member).last_words(LAST_WORDS);
                 self.report_incident(format!("member {member} {incident}"), words);
             }
