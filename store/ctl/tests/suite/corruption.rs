@@ -103,6 +103,7 @@ async fn a_corrupt_member_fails_the_compact_hash_check_and_the_initial_check() {
     detcd_embed::stop(members.nodes.remove(2)).await;
     let config = Config {
         initial_corrupt_check: true,
+        self_repair: false,
         listen_peer_urls: vec!["http://127.0.0.1:0".to_owned()],
         ..members.configs.remove(2)
     };
