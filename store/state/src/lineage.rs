@@ -22,7 +22,7 @@ const EMPTY_SOURCE: u64 = 0;
 pub struct Lineage(Vec<u64>);
 
 impl Lineage {
-    /// The metadata in which the database has the lineage.
+    /// The metadata key under which the database stores the lineage.
     pub const KEY: MetaKey = MetaKey::Member(HOLDER);
 
     /// The lineage of a cluster that begins with existing data and has had no leader yet.

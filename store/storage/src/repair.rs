@@ -108,7 +108,7 @@ impl<R: Runtime> Shared<R> {
                 tracing::warn!(%error, "repaired a damaged block from other members");
                 self.meter.repaired_blocks.inc();
                 self.registry.wake.notify_one();
-                // Many steps begin again at the segment's start, and would do so once for each damaged block.
+                // A retry often reads the whole segment again, so all its damage is repaired before the retry.
                 let segment = Arc::clone(&damage.segment);
                 match self.note(blocking::<R, _>(move || segment.verify_after(at)).await) {
                     Ok(()) => return Ok(()),
