@@ -21,7 +21,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 const IDLE_PAUSE: Duration = Duration::from_secs(60);
 /// A revision that took longer to read may have been outdated for too long to stand for a time.
 const DELAY_MAX: Duration = Duration::from_secs(2);
-/// The time limit of a call. It grows with each failure, so a silent member is left soon but a slow cluster is recorded.
+/// The time limit of a call. It grows with each timeout, so a silent member is left soon but a slow cluster is recorded.
 const PATIENCE_MIN: Duration = Duration::from_secs(2);
 const PATIENCE_MAX: Duration = Duration::from_secs(30);
 const WRITE_LIMIT: Duration = Duration::from_secs(120);
@@ -92,6 +92,7 @@ impl Recorder {
         site: &impl ChangeSite,
         must_mark: bool,
     ) -> Result<(), String> {
+        let began = Time::now::<R>();
         let outcome = Box::pin(self.attempt::<R>(site, must_mark)).await;
         let now = Time::now::<R>();
         match outcome {
@@ -106,7 +107,7 @@ impl Recorder {
                     site.warn(&format!("cannot store changes: {problem}; trying again"));
                     self.warned = Some(now);
                 }
-                if self.unwritten.is_none() {
+                if self.unwritten.is_none() && now.since(began) >= self.patience / 2 {
                     self.patience = (self.patience + PATIENCE_MIN / 2).min(PATIENCE_MAX);
                 }
                 R::sleep(RETRY_PAUSE).await;

@@ -142,6 +142,7 @@ impl<R: Runtime, S: ChangeSite> Shift<'_, R, S> {
     }
 
     async fn successor(&self) -> Recorder {
+        let mut pause = RESUME_PAUSE;
         loop {
             match self.save_when_due().await {
                 Ok(mut next) => {
@@ -152,7 +153,10 @@ impl<R: Runtime, S: ChangeSite> Shift<'_, R, S> {
                     }
                     self.is_closing.store(false, Relaxed);
                 }
-                Err(problem) => self.retry_after(&problem, self.period.min(RETRY_PAUSE)).await,
+                Err(problem) => {
+                    self.retry_after(&problem, self.period.min(pause)).await;
+                    pause = (pause * 2).min(RETRY_PAUSE);
+                }
             }
         }
     }
