@@ -8,6 +8,7 @@ use detcd_api::peer::repair_client::RepairClient;
 use detcd_machine::{AlarmCommand, Command, Requester};
 use detcd_raft::peers::Purpose;
 use detcd_raft::{MemberNode, Raft, snapshot_chunks};
+use detcd_replica::corruption::Checker;
 use detcd_replica::{Member, Replica};
 use detcd_runtime::Runtime;
 use detcd_telemetry::throttle::Throttle;
@@ -68,6 +69,13 @@ async fn repair<R: Runtime>(replica: &Replica<R>, member: &Member) -> Result<(),
     let conditions = join_all(others.iter().map(|other| condition(replica, other))).await;
     if conditions.iter().any(|it| it.as_ref().is_err_and(|it| it.code() == Code::Unimplemented)) {
         return Err("another member runs a release without self-repair".into());
+    }
+    // A copy of wrong data could outvote the last correct member.
+    if (Checker { replica: replica.clone() }).is_disputed().await {
+        return Err(
+            "the other members have different data; see `detcdctl endpoint hashkv --cluster`"
+                .into(),
+        );
     }
     if is_in_doubt(replica) {
         return Err("a CORRUPT alarm puts the leader's own data in doubt".into());

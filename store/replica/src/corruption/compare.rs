@@ -58,6 +58,10 @@ pub(super) fn outvoted(own: u64, local: &HashAnswer, peers: &[PeerHash]) -> Vec<
     }
 }
 
+pub(super) fn is_disputed(own: u64, local: &HashAnswer, peers: &[PeerHash]) -> bool {
+    matches!(compaction(own, local, peers), Verdict::Damaged(ids) if ids == [ANYONE] || ids.contains(&own))
+}
+
 /// Compares the hashes of one compaction on all members.
 pub(super) fn compaction(leader: u64, local: &HashAnswer, peers: &[PeerHash]) -> Verdict {
     let mut by_hash = BTreeMap::from([(local.hash.hash, vec![leader])]);

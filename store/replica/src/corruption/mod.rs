@@ -56,6 +56,13 @@ impl<R: Runtime> Checker<R> {
         false
     }
 
+    /// Whether another member has different data, and no majority shares this member's.
+    pub async fn is_disputed(&self) -> bool {
+        let Ok(local) = self.replica.hash_at(0).await else { return false };
+        let peers = peer_hashes(&self.replica, local.hash.span.revision).await;
+        compare::is_disputed(self.replica.member_id(), &local, &peers)
+    }
+
     /// Compares hashes at the current revision every `interval` while this member is the leader.
     pub async fn check_regularly(&self, interval: Duration) {
         loop {

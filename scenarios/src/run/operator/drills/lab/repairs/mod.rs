@@ -16,7 +16,7 @@ use crate::dice::Dice;
 use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 7] = [
+pub(super) const EXPERIMENTS: [Experiment; 8] = [
     Experiment {
         name: "damaged blocks",
         settings: |dice| repairing(3, dice, |_| {}),
@@ -46,6 +46,11 @@ pub(super) const EXPERIMENTS: [Experiment; 7] = [
         name: "rejoins in a grown cluster",
         settings: |dice| repairing(1, dice, |_| {}),
         perform: |lab| rejoins::in_grown_cluster(lab).boxed(),
+    },
+    Experiment {
+        name: "rejoins between disagreeing members",
+        settings: |dice| repairing(3, dice, |it| it.initial_corrupt_check = false),
+        perform: |lab| rejoins::disputed(lab).boxed(),
     },
     Experiment {
         name: "outvoted members",

@@ -57,6 +57,17 @@ impl Lab {
         })
     }
 
+    /// Restarts the member with a wrong value that has a valid checksum.
+    async fn falsify(&self, member: usize, revision: i64) -> Checked {
+        self.members.cluster.kill(member);
+        let files = self.files(member);
+        let mut tables = tables_of(&files).await?.without_sum();
+        tables.edit(revision, |kv| kv.value = "wrong".into());
+        self.members.may_stop(member, None);
+        self.start_on(member, &with_tables(&files, &tables));
+        Ok(())
+    }
+
     async fn set_alarm(&self, member: usize, action: AlarmAction) -> Checked {
         let request = AlarmRequest {
             action: action.into(),
@@ -161,12 +172,7 @@ pub(super) async fn outvoted(mut lab: Lab) -> Checked {
     lab.set_alarm(member, AlarmAction::Activate).await?;
     wait(1_500).await;
     lab.set_alarm(member, AlarmAction::Deactivate).await?;
-    lab.members.cluster.kill(member);
-    let files = lab.files(member);
-    let mut tables = tables_of(&files).await?.without_sum();
-    tables.edit(revision, |kv| kv.value = "wrong".into());
-    lab.members.may_stop(member, None);
-    lab.start_on(member, &with_tables(&files, &tables));
+    lab.falsify(member, revision).await?;
     if lab.dice.percent(50) {
         // Any member may win the next election.
         lab.members.all().for_each(|it| lab.members.cluster.kill(it));
@@ -175,4 +181,15 @@ pub(super) async fn outvoted(mut lab: Lab) -> Checked {
     lab.await_replacement(member).await?;
     lab.require_keys(&expected).await?;
     put(&lab.connect(member).await?, "b", 0).await.map(drop)
+}
+
+/// Nobody knows which of two members is right, so neither is copied.
+pub(super) async fn disputed(mut lab: Lab) -> Checked {
+    let revision = put(&lab.ready().await?, "a", 10).await?;
+    wait(COMMIT_MS).await;
+    lab.falsify(1, revision).await?;
+    lab.await_service(1).await?;
+    lab.ruin(3);
+    wait(5_000).await;
+    require(lab.members.cluster.look(3, 0).is_none(), || "a member copies disputed data".to_owned())
 }
