@@ -1,10 +1,12 @@
 //! Decides which part of the proxy answers a call.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
+use detcd_api::Error;
 use detcd_api::etcdserverpb::RangeRequest;
-use detcd_budget::{Account, Budget};
+use detcd_budget::{Account, Budget, Turn};
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use futures_util::{StreamExt as _, stream};
@@ -23,6 +25,9 @@ use super::upstream::Upstream;
 use super::watch::Watches;
 use super::{memory, nonzero};
 use crate::flags::{GrpcProxy, SEND_BYTES_DEFAULT};
+
+/// A member's default request timeout.
+const TURN_PATIENCE: Duration = Duration::from_secs(7);
 
 pub(super) struct Router<R: Runtime> {
     pub(super) upstream: Arc<Upstream<R>>,
@@ -125,6 +130,13 @@ impl<R: Runtime> Router<R> {
                 Ok(encode(&self.registry.members(caller).await))
             }
             _ => {
+                let _turn = match path {
+                    methods::PUT | methods::DELETE_RANGE | methods::TXN => account
+                        .write_turn(request.len(), TURN_PATIENCE)
+                        .await
+                        .ok_or(Error::Timeout)?,
+                    _ => Turn::default(),
+                };
                 let _change = self.cache.change(path, request)?;
                 self.upstream.unary(path, caller, account, request).await
             }

@@ -17,10 +17,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use detcd_budget::Account;
+use detcd_api::Error;
+use detcd_budget::{Account, in_own_task};
 use detcd_runtime::Runtime;
-use futures_util::{StreamExt as _, stream};
+use futures_util::{FutureExt as _, StreamExt as _, stream};
 use prometheus::IntCounter;
+use tonic::Status;
 
 use self::group::Group;
 use self::session::Session;
@@ -76,9 +78,17 @@ impl<R: Runtime> Watches<R> {
         account: Account,
         requests: Messages,
     ) -> Messages {
-        let session = Session::new(self, caller, account, requests);
-        stream::try_unfold(session, async |mut session| {
-            Ok(Some((encode(&session.next().await?), session)))
+        let session = Box::new(Session::new(self, caller, account.clone(), requests));
+        stream::try_unfold((session, account), |(mut session, account)| async move {
+            let mut step = Box::pin(async move {
+                let response = account.until_sent(encode(&session.next().await?));
+                Ok::<_, Status>(Some((response, (session, account))))
+            });
+            match step.as_mut().now_or_never() {
+                Some(done) => done,
+                // A stalled client would suspend a new upstream watch, whose unread events block the shared connection.
+                None => in_own_task::<R, _>(step).await.ok_or(Error::Stopped)?,
+            }
         })
         .boxed()
     }
