@@ -13,6 +13,9 @@ use tonic::{Extensions, Status};
 use super::client_limits::{ClientLimits, Growth};
 use super::{error_mapping, identity};
 
+/// A write may return this many single keys without being measured first.
+const FEW_VALUES: usize = 8;
+
 pub(super) struct Caller {
     pub(super) by: Requester,
     pub(super) account: Account,
@@ -98,7 +101,16 @@ impl<R: Runtime> Admission<R> {
     }
 }
 
-/// Whether the number of rows that the command reads depends on the data.
+fn returned_values(txn: &Txn) -> usize {
+    let values = |op: &TxnOp| match op {
+        TxnOp::Range(range) => usize::from(!range.count_only),
+        TxnOp::Put(put) => put.prev_kv.into(),
+        TxnOp::DeleteRange(delete) => delete.prev_kv.into(),
+        TxnOp::Txn(nested) => returned_values(nested),
+    };
+    txn.success.iter().chain(&txn.failure).map(values).sum()
+}
+
 fn loads_many_rows(command: &Command) -> bool {
     fn in_range(range: &Range) -> bool {
         let is_one = range.limit == 1 && range.sort_target != SortTarget::Value;
@@ -117,7 +129,7 @@ fn loads_many_rows(command: &Command) -> bool {
     }
     match command {
         Command::DeleteRange(delete) => delete.prev_kv && !delete.range_end.is_empty(),
-        Command::Txn(txn) => in_txn(txn),
+        Command::Txn(txn) => in_txn(txn) || returned_values(txn) > FEW_VALUES,
         _ => false,
     }
 }

@@ -19,6 +19,7 @@ use openraft_rt::Instant;
 use prost::Message;
 use tonic::{Request, Response, Status};
 
+use super::abandoned::Abandoned;
 use super::admission::{Admission, Caller};
 use super::prefixes::Reads;
 use super::range_reply::{RangeReply, StreamReply};
@@ -31,12 +32,14 @@ use crate::RpcResult;
 pub(super) struct KvService<R: Runtime> {
     replica: Replica<R>,
     reads: Arc<Reads>,
+    abandoned: Abandoned,
     admission: Admission<R>,
 }
 
 impl<R: Runtime> KvService<R> {
     pub(super) fn new(replica: Replica<R>, reads: Arc<Reads>) -> Self {
-        Self { admission: Admission::new(replica.clone()), replica, reads }
+        let (abandoned, admission) = (Abandoned::start::<R>(), Admission::new(replica.clone()));
+        Self { abandoned, admission, replica, reads }
     }
 
     fn limits(&self) -> Limits {
@@ -62,8 +65,14 @@ impl<R: Runtime> KvService<R> {
         bytes: usize,
         command: Command,
     ) -> Result<(i64, Outcome), Status> {
-        let _admitted = self.admission.write(caller, &command, bytes).await?;
-        Ok(self.propose(caller.by.clone(), command).await?)
+        let admitted = self.admission.write(caller, &command, bytes).await?;
+        let (replica, by) = (self.replica.clone(), caller.by.clone());
+        let write = Box::pin(async move {
+            let _admitted = admitted;
+            replica.propose(by, command).await
+        });
+        let answer = self.abandoned.guard(&self.replica, write).await;
+        Ok(accepted(answer.map_err(error_mapping::unavailable)?)?)
     }
 }
 

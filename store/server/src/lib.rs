@@ -4,6 +4,7 @@
 //! outcome is converted to a response. Raft and the storage are reached only through the replica, and `detcd-transport`
 //! provides the transport.
 
+mod abandoned;
 mod admission;
 mod auth;
 mod call;

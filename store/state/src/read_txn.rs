@@ -1,6 +1,6 @@
 //! Loads the rows of transactions within the memory budget.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use detcd_budget::{Account, Charge};
 use detcd_machine::{Command, Outcome, Range, Revision, Row, Txn, TxnOp};
@@ -72,7 +72,7 @@ impl<R: Runtime> State<R> {
         // Several ranges may return the same rows, so each range counts by itself.
         let needed = |txn| self.with_machine(|machine| machine.rows_needed(&Command::Txn(txn)));
         let mut others = needed(txn.clone());
-        for range in ranges(&txn) {
+        for range in [ranges(&txn), repeated_gets(&txn)].concat() {
             let own = needed(Txn { success: vec![TxnOp::Range(range.clone())], ..Txn::default() });
             others.retain(|revision| own.binary_search(revision).is_err());
             self.load(&own, account, &mut charge, drop).await?;
@@ -122,6 +122,16 @@ impl<R: Runtime> State<R> {
 fn ranges(txn: &Txn) -> Vec<&Range> {
     let all = txn.operations().into_iter().filter_map(|op| match op {
         TxnOp::Range(range) if !range.range_end.is_empty() && !range.count_only => Some(range),
+        _ => None,
+    });
+    all.collect()
+}
+
+/// The reads of a single key that an earlier operation reads too.
+fn repeated_gets(txn: &Txn) -> Vec<&Range> {
+    let mut seen = BTreeSet::new();
+    let all = txn.operations().into_iter().filter_map(|op| match op {
+        TxnOp::Range(get) if get.range_end.is_empty() && !seen.insert(&get.key) => Some(get),
         _ => None,
     });
     all.collect()

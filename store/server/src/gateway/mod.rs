@@ -4,9 +4,10 @@
 //! response. So authentication, limits and errors are those of gRPC calls. The gateway has no logic that is specific to
 //! a method.
 
+mod body_size;
 mod codec;
+mod conversion;
 mod json;
-mod memory_budget;
 mod metadata;
 mod methods;
 mod parts;
@@ -17,6 +18,7 @@ pub(crate) mod web_socket;
 use std::sync::Arc;
 
 use axum::http::{Method as Verb, Request, Response};
+use bytes::Bytes;
 use detcd_budget::Account;
 use detcd_config::Config;
 use detcd_runtime::Runtime;
@@ -27,8 +29,9 @@ use tonic::body::Body;
 use tonic::client::{Grpc, GrpcService};
 use tonic::{Extensions, Status};
 
+use self::body_size::Share;
 use self::codec::Codec;
-use self::memory_budget::{Budget, Share};
+use self::conversion::convert;
 use self::methods::Method;
 use self::requests::Values;
 
@@ -37,16 +40,15 @@ pub(crate) use self::parts::{InParts, split};
 /// Maximum number of open gateway streams across all clients, to bound their memory.
 const STREAMS_MAX: usize = 10_000;
 
-/// The gateway's limits on open streams and on memory for request bodies. Clones share the limits.
+/// Clones share the limit on open streams.
 #[derive(Debug, Clone)]
 pub(crate) struct Gateway {
     streams: Arc<Semaphore>,
-    bodies: Budget,
 }
 
 impl Default for Gateway {
     fn default() -> Self {
-        Self { streams: Arc::new(Semaphore::new(STREAMS_MAX)), bodies: Budget::default() }
+        Self { streams: Arc::new(Semaphore::new(STREAMS_MAX)) }
     }
 }
 
@@ -69,7 +71,7 @@ impl Gateway {
         config: &Config,
         member: impl GrpcService<Body, ResponseBody = Body>,
     ) -> Response<Body> {
-        let share = self.bodies.share(body_bytes_max(config));
+        let share = Share::new(account_of(request.extensions()).1, body_bytes_max(config));
         let answered = match find(&request) {
             Ok(method) if method.is_stream() => {
                 self.open::<R>(method, request, share, member).await
@@ -81,16 +83,15 @@ impl Gateway {
     }
 
     async fn call<R: Runtime>(
-        method: &Method,
+        method: &'static Method,
         request: Request<Body>,
         share: Share,
         member: impl GrpcService<Body, ResponseBody = Body>,
     ) -> Result<Response<Body>, Status> {
         let (head, body) = request.into_parts();
         let metadata = metadata::of_request(&head.headers)?;
-        let body = requests::whole::<R>(body, share).await?;
-        let message = method.read(&body)?;
         let (mut extensions, account) = account_of(&head.extensions);
+        let message = message::<R>(method, body, share, &account).await?;
         extensions.insert(InParts);
         let request = tonic::Request::from_parts(metadata, extensions, message);
         let mut client = client(member).await?;
@@ -114,13 +115,12 @@ impl Gateway {
         })?;
         let (head, body) = request.into_parts();
         let metadata = metadata::of_request(&head.headers)?;
-        let messages = if method.takes_stream() {
-            messages::<R>(method, Values::new(body, share)).await?
-        } else {
-            let body = requests::whole::<R>(body, share).await?;
-            stream::iter([method.read(&body)?]).boxed()
-        };
         let (extensions, account) = account_of(&head.extensions);
+        let messages = if method.takes_stream() {
+            messages::<R>(method, Values::new(body, share), account.clone()).await?
+        } else {
+            stream::iter([message::<R>(method, body, share, &account).await?]).boxed()
+        };
         let request = tonic::Request::from_parts(metadata, extensions, messages);
         let mut client = client(member).await?;
         let codec = Codec::new(method.output());
@@ -129,19 +129,37 @@ impl Gateway {
     }
 }
 
+async fn parse<R: Runtime>(
+    method: &'static Method,
+    json: Bytes,
+    account: &Account,
+) -> Result<DynamicMessage, Status> {
+    convert::<R, _>(json.len(), account, move || method.read(&json)).await
+}
+
+async fn message<R: Runtime>(
+    method: &'static Method,
+    body: Body,
+    mut share: Share,
+    account: &Account,
+) -> Result<DynamicMessage, Status> {
+    parse::<R>(method, requests::whole::<R>(body, &mut share).await?, account).await
+}
+
 /// Parses the messages of a streaming request. The first is parsed before the call starts, so that its error can be
 /// returned to the client. As in etcd, a later parse error silently ends the request stream.
 async fn messages<R: Runtime>(
     method: &'static Method,
     mut values: Values,
+    account: Account,
 ) -> Result<BoxStream<'static, DynamicMessage>, Status> {
     let first = match values.next::<R>().await? {
-        Some(value) => Some(method.read(&value)?),
+        Some(value) => Some(parse::<R>(method, value, &account).await?),
         None => None,
     };
-    let rest = stream::unfold(values, async |mut values| {
+    let rest = stream::unfold((values, account), move |(mut values, account)| async move {
         let value = values.next::<R>().await.ok()??;
-        Some((method.read(&value).ok()?, values))
+        Some((parse::<R>(method, value, &account).await.ok()?, (values, account)))
     });
     Ok(stream::iter(first).chain(rest).boxed())
 }

@@ -8,12 +8,12 @@ use http_body_util::BodyExt;
 use tonic::Status;
 use tonic::body::Body;
 
-use super::memory_budget::Share;
+use super::body_size::Share;
 
 /// Timeout for receiving one request. Idle time between the requests of a stream is not limited.
 const ARRIVAL_LIMIT: Duration = Duration::from_secs(60);
 
-pub(super) async fn whole<R: Runtime>(mut body: Body, mut share: Share) -> Result<Bytes, Status> {
+pub(super) async fn whole<R: Runtime>(mut body: Body, share: &mut Share) -> Result<Bytes, Status> {
     let reading = async move {
         let mut buffer = BytesMut::new();
         while let Some(frame) = body.frame().await {
@@ -146,7 +146,6 @@ mod tests {
     use http_body_util::StreamBody;
 
     use super::*;
-    use crate::gateway::memory_budget::Budget;
 
     /// Returns the values of a body that arrives in `pieces`.
     async fn values(pieces: &[&'static str], bytes_max: usize) -> Result<Vec<String>, Status> {
@@ -154,7 +153,7 @@ mod tests {
             Ok::<_, Status>(http_body::Frame::data(Bytes::from_static(piece.as_bytes())))
         });
         let body = Body::new(StreamBody::new(stream::iter(frames.collect::<Vec<_>>())));
-        let mut values = Values::new(body, Budget::default().share(bytes_max));
+        let mut values = Values::new(body, Share::new(Default::default(), bytes_max));
         let mut found = Vec::new();
         while let Some(value) = values.next::<TokioRuntime>().await? {
             found.push(String::from_utf8(value.to_vec()).unwrap().trim().to_owned());

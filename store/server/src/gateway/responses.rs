@@ -2,7 +2,7 @@
 
 use axum::http::{HeaderValue, Response, StatusCode, header};
 use bytes::Bytes;
-use detcd_budget::{Account, in_own_task};
+use detcd_budget::Account;
 use detcd_runtime::Runtime;
 use futures_util::{StreamExt, stream};
 use http_body::Frame;
@@ -14,32 +14,11 @@ use tokio::sync::OwnedSemaphorePermit;
 use tonic::body::Body;
 use tonic::{Code, Status, Streaming};
 
+use super::conversion::convert;
 use super::parts::Joiner;
 use super::{json, metadata};
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
-
-/// A larger message is not converted on a thread that also sends heartbeats.
-const INLINE_BYTES_MAX: usize = 16 << 10;
-
-/// Runs the conversion of a message of `bytes` bytes. A large one takes the client's turn in a task of its own,
-/// because a client that stops reading must not keep that turn.
-async fn convert<R: Runtime, T: Send + 'static>(
-    bytes: usize,
-    account: &Account,
-    work: impl FnOnce() -> Result<T, Status> + Send + 'static,
-) -> Result<T, Status> {
-    if bytes <= INLINE_BYTES_MAX {
-        return work();
-    }
-    let account = account.clone();
-    let converting = in_own_task::<R, _>(async move {
-        let _charge = account.response(bytes);
-        let _turn = account.read_turn(bytes).await;
-        R::blocking(work).await
-    });
-    converting.await.ok_or(detcd_api::Error::Stopped)?
-}
 
 /// Returns the response of a unary method, which arrives in [parts](super::parts).
 pub(super) async fn message<R: Runtime>(

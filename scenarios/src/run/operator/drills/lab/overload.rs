@@ -7,7 +7,7 @@ use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
 use detcd_api::etcdserverpb::*;
 use detcd_node::grpc::Channel;
 use futures_util::FutureExt;
-use futures_util::future::try_join_all;
+use futures_util::future::{select, try_join_all};
 use sim::ClusterConfig;
 use tonic::Code;
 
@@ -18,7 +18,7 @@ use crate::run::operator::drills::requests::{answer, succeed};
 use crate::run::operator::drills::watches::Conversation;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 4] = [
+pub(super) const EXPERIMENTS: [Experiment; 5] = [
     Experiment {
         name: "unpaged reads",
         settings: small_budget,
@@ -33,6 +33,11 @@ pub(super) const EXPERIMENTS: [Experiment; 4] = [
         name: "a flood of writes",
         settings: |_| settings(1, |_| {}),
         perform: |lab| flood_of_writes(lab).boxed(),
+    },
+    Experiment {
+        name: "abandoned writes",
+        settings: |_| settings(1, |_| {}),
+        perform: |lab| abandoned_writes(lab).boxed(),
     },
     client_limits::EXPERIMENT,
 ];
@@ -95,6 +100,7 @@ async fn unpaged_reads(mut lab: Lab) -> Checked {
     let mut keys = lab.fill(&polite).await?;
     let mut range = RangeRequest::between("d", "e");
     results_beyond_the_budget(&polite, &range).await?;
+    gets_beyond_the_budget(&polite, &keys).await?;
     // This row is still in memory when the reads begin.
     put(&polite, "dz", 9).await?;
     keys.push(("dz".to_owned(), 9));
@@ -144,6 +150,23 @@ async fn results_beyond_the_budget(client: &Client<Channel>, range: &RangeReques
     })
 }
 
+/// A transaction that writes goes through the log, where nothing can refuse it.
+async fn gets_beyond_the_budget(client: &Client<Channel>, keys: &[(String, usize)]) -> Checked {
+    let large: Vec<_> = keys.iter().filter(|(_, bytes)| *bytes > 300).take(100).collect();
+    let largest = keys.iter().max_by_key(|(_, bytes)| bytes).expect("keys were written");
+    for keys in [large, vec![largest; 100]] {
+        let gets = keys.iter().map(|(key, _)| RangeRequest::key(key.clone()).into());
+        let write = PutRequest { key: "written".into(), ..Default::default() };
+        let txn =
+            TxnRequest { success: gets.chain([write.into()]).collect(), ..Default::default() };
+        let code = answer(client.kv().txn(txn)).await.err().map(|error| error.code());
+        require(code == Some(Code::ResourceExhausted), || {
+            format!("many large gets give {code:?}")
+        })?;
+    }
+    Ok(())
+}
+
 async fn unread_watches(mut lab: Lab) -> Checked {
     let polite = lab.ready().await?;
     let keys = lab.fill(&polite).await?.len();
@@ -189,5 +212,20 @@ async fn flood_of_writes(lab: Lab) -> Checked {
     // The flood needs four rounds of turns, with a few syncs each.
     let took = lab.now() - begin;
     require(took < 16 * sync, || format!("a flood takes {took:?}"))?;
+    lab.expect_free_budget().await
+}
+
+/// A client that cancels its writes gets no more of them into the log than one that waits.
+async fn abandoned_writes(lab: Lab) -> Checked {
+    const VALUE_BYTES: usize = 256 << 10;
+    const IN_FLIGHT: i64 = 16;
+    let (polite, careless) = (lab.ready().await?, lab.connect(1).await?);
+    let first = put(&polite, "polite", 0).await?;
+    lab.stall(1, "wal", Duration::from_secs(2), Duration::from_secs(1));
+    for _ in 0..2 * IN_FLIGHT {
+        select(put(&careless, "flood", VALUE_BYTES).boxed(), wait(30).boxed()).await;
+    }
+    let ahead = put(&polite, "polite", 0).await? - first - 1;
+    require(ahead <= IN_FLIGHT, || format!("a polite write waits for {ahead} abandoned writes"))?;
     lab.expect_free_budget().await
 }
