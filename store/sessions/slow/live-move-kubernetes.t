@@ -14,10 +14,16 @@ ConfigMaps bypass the API server's cache, so the watcher gets every event from t
   $ apiserver --watch-cache-sizes 'configmaps#0' --etcd-compaction-interval 0
   $ controller_manager && managed_namespace load
   $ touch acknowledged && start watcher objects_into watched watch && start writer objects_into acknowledged write
-  $ note_times() { tail -f acknowledged | while read -r; do echo $EPOCHREALTIME; done; }
+  $ note_times() { tail -n0 -f acknowledged | while read -r; do echo $EPOCHREALTIME; done; }
+
+etcd applies no write while it searches its history for the watcher.
+
+  $ eventually has_lines 1 watched
   $ start objects note_times && load_continues && start_observer
 
   $ for n in 1 2; do move $n && says d$n 'ready on'; done; move 3 && moved 1 2 3
+  $ grep -h "from the beginning" d?.log
+  [1]
   $ load_continues && verdict
   no write, event or lease was lost
   $ note_pause puts '2 GB, puts' && note_pause objects.log '2 GB, ConfigMaps'

@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use detcd_api::etcdserverpb::{DeleteRangeRequest, HashKvRequest, SnapshotRequest, StatusRequest};
+use detcd_api::etcdserverpb::{
+    DeleteRangeRequest, RangeRequest, RangeResponse, SnapshotRequest, StatusRequest,
+};
 use detcd_ctl::cli::{Cli, Global};
 use detcd_ctl::environment;
 use detcd_ctl::failure::Failure;
 use detcd_ctl::session::Session;
 use detcd_node::config::Config;
-use detcd_node::takeover::live::KeyHash;
 use futures_util::{Stream, TryStreamExt as _};
 use tokio::sync::Mutex;
 use tonic::Code;
@@ -37,7 +38,7 @@ pub(super) struct Client {
     pub(super) version: String,
     endpoint: String,
     credentials: Global,
-    /// The session for deletions; `None` after a failure.
+    /// The session for reads and deletions; `None` after a failure.
     session: Mutex<Option<Session>>,
 }
 
@@ -92,20 +93,23 @@ impl Client {
         Ok(pieces.map_ok(|piece| piece.blob).map_err(failed("snapshot")))
     }
 
-    pub(super) async fn hash(&self) -> Result<KeyHash, String> {
-        let session = self.open().await?;
-        let answer = session.client.maintenance().hash_kv(HashKvRequest { revision: 0 }).await;
-        let answer = answer.map_err(failed("hash"))?.into_inner();
-        let revision = answer.header.unwrap_or_default().revision;
-        Ok(KeyHash { revision, compact_revision: answer.compact_revision, hash: answer.hash })
+    async fn reuse(&self, kept: &mut Option<Session>) -> Result<Session, String> {
+        Ok(match kept {
+            Some(session) => session.clone(),
+            None => kept.insert(self.open().await?).clone(),
+        })
+    }
+
+    pub(super) async fn range(&self, request: RangeRequest) -> Result<RangeResponse, String> {
+        let mut kept = self.session.lock().await;
+        let session = self.reuse(&mut kept).await?;
+        let answer = session.client.kv().range(request).await.inspect_err(|_| *kept = None);
+        Ok(answer.map_err(failed("read"))?.into_inner())
     }
 
     pub(super) async fn delete(&self, key: Bytes) -> Result<i64, String> {
         let mut kept = self.session.lock().await;
-        let session = match &*kept {
-            Some(session) => session.clone(),
-            None => kept.insert(self.open().await?).clone(),
-        };
+        let session = self.reuse(&mut kept).await?;
         let request = DeleteRangeRequest { key, ..DeleteRangeRequest::default() };
         let answer = session.client.kv().delete_range(request).await.inspect_err(|_| *kept = None);
         Ok(answer.map_err(failed("write"))?.into_inner().header.unwrap_or_default().revision)

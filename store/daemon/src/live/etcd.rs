@@ -5,13 +5,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
+use detcd_api::etcdserverpb::{RangeRequest, RangeResponse};
 use detcd_api::peer::DescribeRequest;
 use detcd_node::bootstrap;
 use detcd_node::config::Config;
 use detcd_node::etcd_format::FileMember;
 use detcd_node::runtime::Disk;
 use detcd_node::runtime::tokio::{ReadOnlyDirectory, TcpNetwork, TokioRuntime};
-use detcd_node::takeover::live::{Etcd, KeyHash, Progress};
+use detcd_node::takeover::live::{Etcd, Progress};
 use detcd_node::takeover::{self, Checked};
 use detcd_node::tls::{Dialer, MemberCredentials};
 use futures_util::TryFutureExt as _;
@@ -81,8 +82,8 @@ impl Etcd for RunningEtcd<'_> {
         Box::pin(async { self.client().await?.snapshot().await }.try_flatten_stream())
     }
 
-    fn hash(&self) -> BoxFuture<'_, Result<KeyHash, String>> {
-        Box::pin(async { self.client().await?.hash().await })
+    fn range(&self, request: RangeRequest) -> BoxFuture<'_, Result<RangeResponse, String>> {
+        Box::pin(async { self.client().await?.range(request).await })
     }
 
     fn delete(&self, key: Bytes) -> BoxFuture<'_, Result<i64, String>> {

@@ -1,12 +1,18 @@
 //! Compares the standby database with etcd.
 //!
-//! Each comparison asks etcd first, and then applies entries until the standby has reached the same point.
+//! etcd's `HashKV` is unusable: the member applies no write until it has read its whole database, and leases expire.
+//! So the snapshot is hashed instead, and small reads check the entries that were applied since.
 
+use std::collections::BTreeSet;
+use std::io;
 use std::time::Duration;
 
-use detcd_etcd_format::{ImportError, SnapshotContent};
-use detcd_machine::{Machine, Restorer};
+use bytes::Bytes;
+use detcd_api::etcdserverpb::RangeRequest;
+use detcd_etcd_format::{ImportError, RowHasher, SnapshotContent};
+use detcd_machine::{Machine, Restorer, Revision, RowRef};
 use detcd_runtime::Runtime;
+use prost::Message as _;
 
 use super::roll_call::publish;
 use super::standby::Standby;
@@ -14,8 +20,10 @@ use super::tail::glance;
 use super::{Etcd, MoveError, Progress, Signal};
 use crate::takeover::Folders;
 
-/// A read of etcd's database can mix two commits, and its hash can overlap with a compaction.
+/// A read of etcd's database can mix two commits, and a compaction can remove the compared revision.
 const ATTEMPTS: usize = 3;
+/// This many keys of as many recent revisions are compared.
+const SAMPLE: usize = 200;
 /// etcd may be slow after it has sent a snapshot.
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -25,19 +33,54 @@ pub(super) async fn compare<R: Runtime>(
     etcd: &dyn Etcd,
 ) -> Result<(), MoveError> {
     etcd.report(Progress::Comparing);
+    let (own, theirs) =
+        (fold(standby, 0, hasher(), RowHasher::take).await?.finish(), standby.snapshot_hash);
+    if own != theirs {
+        return Err(MoveError::Differs(format!("its hash: {own} instead of {theirs}")));
+    }
     // The metadata comes first: an idle etcd does not store its applied index, so the standby must not pass it.
-    let (mut has_metadata, mut difference) = (false, String::new());
+    let mut has_metadata = false;
+    let mut problem = MoveError::Differs("its leases, users, roles or alarms".to_owned());
     for _ in 0..ATTEMPTS {
         has_metadata = has_metadata || has_same_metadata(standby, folders, etcd).await?;
-        if !has_metadata {
-            "its leases, users, roles or alarms".clone_into(&mut difference);
-        } else if let Some(found) = difference_in_keys(standby, etcd).await? {
-            difference = found;
-        } else {
-            return Ok(());
+        if has_metadata {
+            advance(standby, etcd, |_| false).await?;
+            match compare_keys(standby, etcd).await {
+                Ok(()) => return Ok(()),
+                Err(error) => problem = error,
+            }
         }
     }
-    Err(MoveError::Differs(difference))
+    Err(problem)
+}
+
+pub(super) fn snapshot_hash(content: &SnapshotContent<'_>) -> Result<u32, ImportError> {
+    let mut hasher = hasher();
+    content.rows(|revision, row| {
+        hasher.take(revision, row);
+        Ok(())
+    })?;
+    Ok(hasher.finish())
+}
+
+/// Includes the rows that a compaction has yet to remove.
+fn hasher() -> RowHasher {
+    RowHasher::new(-1, Vec::new())
+}
+
+/// Passes the standby's rows from the revision `first` on to `take`.
+async fn fold<R: Runtime, T: Send + 'static>(
+    standby: &Standby<R>,
+    first: i64,
+    mut target: T,
+    take: fn(&mut T, Revision, RowRef<'_>),
+) -> Result<T, MoveError> {
+    let end = Revision { main: standby.state.with_machine(Machine::revision) + 1, sub: 0 };
+    let mut next = Some(Revision { main: first.max(0), sub: 0 });
+    while let Some(from) = next {
+        (target, next) = standby.state.storage().fold(from, end, target, take).await?;
+    }
+    Ok(target)
 }
 
 async fn has_same_metadata<R: Runtime>(
@@ -55,24 +98,33 @@ fn stored_metadata(content: &SnapshotContent<'_>) -> Result<(u64, u64), ImportEr
     Ok((applied, Restorer::new(state.into_meta())?.finish()?.metadata_digest()))
 }
 
-async fn difference_in_keys<R: Runtime>(
-    standby: &mut Standby<R>,
-    etcd: &dyn Etcd,
-) -> Result<Option<String>, MoveError> {
-    let theirs = etcd.hash().await.map_err(MoveError::Etcd)?;
-    let is_there = move |machine: &Machine| {
-        machine.revision() >= theirs.revision
-            && machine.compact_revision().max(0) >= theirs.compact_revision
+/// Compares the number of keys, and the keys that have changed last.
+async fn compare_keys<R: Runtime>(standby: &Standby<R>, etcd: &dyn Etcd) -> Result<(), MoveError> {
+    let revision = standby.state.with_machine(Machine::revision);
+    let note = |keys: &mut BTreeSet<Bytes>, _, row: RowRef<'_>| {
+        if keys.len() < SAMPLE {
+            keys.insert(Bytes::copy_from_slice(row.key));
+        }
     };
-    advance(standby, etcd, |standby| standby.state.with_machine(is_there)).await?;
-    let own = standby.state.hash_at(0).await.map_err(std::io::Error::other)?;
-    Ok(((own.revision, own.hash.hash) != (theirs.revision, theirs.hash)).then(|| {
-        format!(
-            "its keys: it has the hash {} at revision {}, and etcd has {} at {}; compare etcd's members with \
-             `etcdctl endpoint hashkv --cluster`",
-            own.hash.hash, own.revision, theirs.hash, theirs.revision
-        )
-    }))
+    let keys = fold(standby, revision + 1 - SAMPLE as i64, BTreeSet::new(), note).await?;
+    let mut requests = Vec::from_iter(keys.into_iter().map(RangeRequest::key));
+    requests.push(RangeRequest { count_only: true, ..RangeRequest::all() });
+    for request in requests {
+        let request = RangeRequest { revision, serializable: true, ..request };
+        let range = detcd_convert::range(request.clone());
+        let own = standby.state.range(&range).await.map_err(io::Error::other)?;
+        let theirs = etcd.range(request).await.map_err(MoveError::Etcd)?;
+        let mut value = Vec::new();
+        (0..own.kvs.count()).for_each(|at| own.kvs.encode(at, &mut value));
+        if own.count != theirs.count
+            || !theirs.kvs.iter().flat_map(|it| it.encode_to_vec()).eq(value)
+        {
+            return Err(MoveError::Differs(format!(
+                "its keys at revision {revision}; compare etcd's members with `etcdctl endpoint hashkv --cluster`"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Applies entries until `is_there`, but no further than to the present.

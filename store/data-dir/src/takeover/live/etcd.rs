@@ -1,6 +1,7 @@
 //! What a move needs from the running etcd member, besides its files.
 
 use bytes::Bytes;
+use detcd_api::etcdserverpb::{RangeRequest, RangeResponse};
 use detcd_etcd_format::FileMember;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
@@ -8,8 +9,7 @@ use futures_util::stream::BoxStream;
 /// Every call must reach the member that is being moved. An error is a message for the operator.
 pub trait Etcd: Send + Sync {
     fn snapshot(&self) -> BoxStream<'_, Result<Bytes, String>>;
-    /// Calls `HashKV` for the current revision.
-    fn hash(&self) -> BoxFuture<'_, Result<KeyHash, String>>;
+    fn range(&self, request: RangeRequest) -> BoxFuture<'_, Result<RangeResponse, String>>;
     /// Deletes a key, and returns the revision in the response.
     fn delete(&self, key: Bytes) -> BoxFuture<'_, Result<i64, String>>;
     fn is_running(&self) -> bool;
@@ -18,13 +18,6 @@ pub trait Etcd: Send + Sync {
     /// Whether detcd answers at the peer URLs of another member.
     fn has_moved<'a>(&'a self, member: &'a FileMember) -> BoxFuture<'a, bool>;
     fn report(&self, progress: Progress);
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct KeyHash {
-    pub revision: i64,
-    pub compact_revision: i64,
-    pub hash: u32,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

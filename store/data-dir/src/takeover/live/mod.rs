@@ -24,7 +24,7 @@ use self::standby::Standby;
 use super::staging::{self, Staging};
 use super::{Folders, TakeoverError, begin_log, end_log};
 
-pub use self::etcd::{Etcd, KeyHash, Progress};
+pub use self::etcd::{Etcd, Progress};
 pub use self::signal::Signal;
 
 /// etcd serves this long after the decision to switch, so that the decision reaches every member's log.

@@ -18,7 +18,7 @@ use openraft::vote::leader_id_std::CommittedLeaderId;
 use openraft_rt::{Instant, Select2, Watch};
 
 use super::tail::Tail;
-use super::{Etcd, MoveError, Progress, Signal};
+use super::{Etcd, MoveError, Progress, Signal, compare};
 use crate::takeover::cross_check::{self, Stored};
 use crate::takeover::members::Members;
 use crate::takeover::source::DatabaseFile;
@@ -37,6 +37,7 @@ pub(super) struct Standby<R: Runtime> {
     pub(super) state: Arc<State<R>>,
     pub(super) owner: wal::Identity,
     pub(super) members: Members,
+    pub(super) snapshot_hash: u32,
     tail: Tail,
     committed: VecDeque<Entry>,
     lease_ttl_min: i64,
@@ -60,9 +61,9 @@ impl<R: Runtime> Standby<R> {
         let (cluster_id, member_id) = (owner.cluster_id, owner.node_id);
         let target = disk.clone();
         let folders = folders.clone();
-        let (members, tail) =
+        let (converted, tail) =
             R::blocking(move || (convert(&*target, &snapshot, &folders, &tail), tail)).await;
-        let members = members?;
+        let (members, snapshot_hash) = converted?;
         // Commits need not wait for a log: a crash discards this database.
         let (_, durable) = R::Watch::channel(Some(u64::MAX));
         let identity = storage::Identity { cluster_id, member_id };
@@ -71,7 +72,15 @@ impl<R: Runtime> Standby<R> {
                 .await?;
         let state = State::restore(storage).await?;
         let owner = wal::Identity { cluster_id, member_id };
-        Ok(Self { state, owner, members, tail, committed: VecDeque::new(), lease_ttl_min })
+        Ok(Self {
+            state,
+            owner,
+            members,
+            snapshot_hash,
+            tail,
+            committed: VecDeque::new(),
+            lease_ttl_min,
+        })
     }
 
     /// Waits until a committed entry can be applied. Returns false after the deadline.
@@ -153,13 +162,13 @@ async fn download<R: Runtime>(
     Ok(file)
 }
 
-/// Replaces the snapshot by a database, and returns the members.
+/// Replaces the snapshot by a database, and returns the members and the snapshot's hash.
 fn convert(
     disk: &dyn Disk,
     snapshot: &DatabaseFile,
     folders: &Folders,
     tail: &Tail,
-) -> Result<Members, TakeoverError> {
+) -> Result<(Members, u32), TakeoverError> {
     let content = SnapshotContent::open(snapshot)?;
     let (stored, conf_state) = (content.membership()?, content.conf_state()?);
     let term = tail.log.applied_term().or(stored.term).filter(|_| stored.applied > 0);
@@ -171,6 +180,7 @@ fn convert(
     let is_alone = members.voting().ids().eq([&log.owner.node_id]);
     let raft = RaftState { stored, log, members, last_applied, entries: Vec::new(), is_alone };
     write_database(disk, &content, &raft)?;
+    let hash = compare::snapshot_hash(&content)?;
     disk.remove(SNAPSHOT_FILE)?;
-    Ok(raft.members)
+    Ok((raft.members, hash))
 }

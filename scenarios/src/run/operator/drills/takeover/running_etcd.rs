@@ -5,11 +5,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
-use detcd_api::etcdserverpb::{DeleteRangeRequest, InternalRaftRequest};
+use detcd_api::etcdserverpb::{
+    DeleteRangeRequest, InternalRaftRequest, RangeRequest, RangeResponse,
+};
 use detcd_api::raftpb::{Entry, HardState};
 use detcd_node::etcd_format::FileMember;
 use detcd_node::runtime::Disk;
-use detcd_node::takeover::live::{Etcd, KeyHash, Progress, Signal};
+use detcd_node::takeover::live::{Etcd, Progress, Signal};
 use futures_util::future::{BoxFuture, ready};
 use futures_util::stream::{self, BoxStream};
 use openraft_rt::AsyncRuntime;
@@ -33,7 +35,7 @@ pub(super) struct Cluster {
     committed: usize,
     term: u64,
     members: Vec<Member>,
-    /// The members that have got a correct hash.
+    /// The members that have got a correct answer to a read.
     verified: BTreeSet<u64>,
     is_switching: bool,
     pub(super) was_killed_early: bool,
@@ -204,13 +206,17 @@ impl Cluster {
         self.entries[..entries].last().map_or(0, |(_, requests)| *requests)
     }
 
-    fn hash_after(&self, entries: usize) -> KeyHash {
-        self.tail.hashes[self.requests_in(entries)]
+    fn revision_after(&self, entries: usize) -> i64 {
+        revision_of(&self.tail.keys[self.requests_in(entries)])
     }
 
     fn applied_by(&self, place: usize) -> usize {
         self.committed.min(self.members[place].stored)
     }
+}
+
+fn revision_of(keys: &RangeResponse) -> i64 {
+    keys.header.unwrap_or_default().revision
 }
 
 /// One member, as its takeover sees it.
@@ -229,11 +235,20 @@ impl Etcd for RunningEtcd {
         ))
     }
 
-    fn hash(&self) -> BoxFuture<'_, Result<KeyHash, String>> {
+    fn range(&self, request: RangeRequest) -> BoxFuture<'_, Result<RangeResponse, String>> {
         let mut cluster = self.cluster.lock();
-        let (hash, id) = (cluster.hash_after(cluster.committed), cluster.ending.voters[self.place]);
+        let id = cluster.ending.voters[self.place];
         cluster.verified.extend((!self.is_corrupt).then_some(id));
-        Box::pin(ready(Ok(KeyHash { hash: hash.hash ^ u32::from(self.is_corrupt), ..hash })))
+        let all = cluster.tail.keys.iter().rfind(|it| revision_of(it) == request.revision);
+        let answer = all.cloned().map(|mut answer| {
+            answer.kvs.retain(|kv| !request.count_only && kv.key == request.key);
+            match request.count_only {
+                true => answer.count += i64::from(self.is_corrupt),
+                false => answer.count = answer.kvs.len() as i64,
+            }
+            answer
+        });
+        Box::pin(ready(answer.ok_or_else(|| format!("no revision {}", request.revision))))
     }
 
     fn delete(&self, key: Bytes) -> BoxFuture<'_, Result<i64, String>> {
@@ -242,7 +257,7 @@ impl Etcd for RunningEtcd {
             while self.cluster.lock().applied_by(self.place) < entries {
                 SimRuntime::sleep(TICK).await;
             }
-            Ok(self.cluster.lock().hash_after(entries).revision)
+            Ok(self.cluster.lock().revision_after(entries))
         })
     }
 

@@ -3,7 +3,6 @@
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::*;
 use detcd_api::raftpb::{ConfChangeType, Entry, EntryType};
-use detcd_node::takeover::live::KeyHash;
 use prost::Message;
 use prost_reflect::{DynamicMessage, Value};
 use serde_json::json;
@@ -43,11 +42,11 @@ const FIXED_HASH: &str = "aGFzaA==";
 /// A learner that never starts.
 const LEARNER: u64 = 7;
 
-/// The entries, and the state and hash before each entry and after the last one.
+/// The entries, and the state and keys before each entry and after the last one.
 pub(super) struct Tail {
     pub(super) entries: Vec<Entry>,
     pub(super) states: Vec<String>,
-    pub(super) hashes: Vec<KeyHash>,
+    pub(super) keys: Vec<RangeResponse>,
     /// The live cluster did not run the entries before this index, so only the state after all of them is known.
     pub(super) settled: usize,
 }
@@ -90,9 +89,8 @@ impl Instructor {
     ) -> Checked<Tail> {
         let channel = self.channel(member).await?;
         let connection = Connection::new(channel, Protocol::default());
-        let (states, hashes) =
-            (vec![self.state(member).await?], vec![self.key_hash(member).await?]);
-        let mut tail = Tail { entries: Vec::new(), states, hashes, settled: 0 };
+        let (states, keys) = (vec![self.state(member).await?], vec![self.all_keys(member).await?]);
+        let mut tail = Tail { entries: Vec::new(), states, keys, settled: 0 };
         // These entries would fail under NOSPACE, or if users already exist.
         if self.dice.percent(40)
             && !tail.states[0].contains(", user")
@@ -114,7 +112,7 @@ impl Instructor {
             if let Some(entry) = entry {
                 tail.entries.push(entry);
                 tail.states.push(self.state(member).await?);
-                tail.hashes.push(self.key_hash(member).await?);
+                tail.keys.push(self.all_keys(member).await?);
             }
         }
         Ok(tail)
@@ -159,11 +157,11 @@ impl Instructor {
             "a put",
             answer(self.connect(member).await?.kv().put(PutRequest::new("by root", ""))).await,
         )?;
-        let (state, hash) = (self.state(member).await?, self.key_hash(member).await?);
+        let (state, keys) = (self.state(member).await?, self.all_keys(member).await?);
         for request in requests {
             tail.entries.push(Entry { data: request.encode_to_vec().into(), ..Default::default() });
             tail.states.push(state.clone());
-            tail.hashes.push(hash);
+            tail.keys.push(keys.clone());
         }
         tail.settled = tail.entries.len();
         Ok(())
@@ -198,12 +196,11 @@ impl Instructor {
         Ok(Some(Entry { data: logged.encode_to_vec().into(), ..Default::default() }))
     }
 
-    async fn key_hash(&self, member: usize) -> Checked<KeyHash> {
-        let mut maintenance = self.connect(member).await?.maintenance();
-        let found =
-            accepted("the hash", answer(maintenance.hash_kv(HashKvRequest::default())).await)?;
-        let revision = found.header.unwrap_or_default().revision;
-        Ok(KeyHash { revision, compact_revision: found.compact_revision, hash: found.hash })
+    async fn all_keys(&self, member: usize) -> Checked<RangeResponse> {
+        accepted(
+            "a read",
+            answer(self.connect(member).await?.kv().range(RangeRequest::all())).await,
+        )
     }
 
     /// Describes the keys, leases, alarms, users and roles.
