@@ -3,6 +3,9 @@
 //! The leader calls the member, and never the reverse. So only the owner of the registered peer URL gets the state and
 //! the member's place. With TLS, that owner needs a certificate for the URL's host.
 
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+
 use detcd_api::peer;
 use detcd_api::peer::repair_client::RepairClient;
 use detcd_machine::{AlarmCommand, Command, Requester};
@@ -28,10 +31,12 @@ const PAUSE_MAX: u32 = 8;
 pub async fn serve_rejoins<R: Runtime>(replica: Replica<R>, raft: Raft<R>) {
     let timeout = replica.config().election_timeout();
     let (mut pause, mut warnings) = (timeout / 2, Throttle::<R>::default());
+    let is_disputed = AtomicBool::new(false);
     loop {
         R::sleep(pause).await;
         let silent = silent_members(&replica, &raft);
-        let results = join_all(silent.iter().map(|member| repair(&replica, member))).await;
+        let results =
+            join_all(silent.iter().map(|member| repair(&replica, member, &is_disputed))).await;
         let failure =
             silent.iter().zip(results).find_map(|(member, it)| Some((member.id, it.err()?)));
         pause = if failure.is_some() { (2 * pause).min(PAUSE_MAX * timeout) } else { timeout / 2 };
@@ -56,7 +61,11 @@ fn silent_members<R: Runtime>(replica: &Replica<R>, raft: &Raft<R>) -> Vec<Membe
 }
 
 /// Does nothing unless the member waits for a repair.
-async fn repair<R: Runtime>(replica: &Replica<R>, member: &Member) -> Result<(), String> {
+async fn repair<R: Runtime>(
+    replica: &Replica<R>,
+    member: &Member,
+    is_disputed: &AtomicBool,
+) -> Result<(), String> {
     let Some(waiting) = condition(replica, member).await.ok().filter(|it| it.token != 0) else {
         return Ok(());
     };
@@ -70,16 +79,10 @@ async fn repair<R: Runtime>(replica: &Replica<R>, member: &Member) -> Result<(),
     if conditions.iter().any(|it| it.as_ref().is_err_and(|it| it.code() == Code::Unimplemented)) {
         return Err("another member runs a release without self-repair".into());
     }
-    // A copy of wrong data could outvote the last correct member.
-    if (Checker { replica: replica.clone() }).is_disputed().await {
-        return Err(
-            "the other members have different data; see `detcdctl endpoint hashkv --cluster`"
-                .into(),
-        );
-    }
     if is_in_doubt(replica) {
         return Err("a CORRUPT alarm puts the leader's own data in doubt".into());
     }
+    check_hashes(replica, is_disputed).await?;
     // Any command can be the barrier. This one also lets the cluster write again if the member had diverged.
     let barrier = Command::Alarm(AlarmCommand::Deactivate(alarm_for(member.id)));
     replica.propose(Requester::Member, barrier).await.map_err(text)?;
@@ -95,6 +98,24 @@ async fn repair<R: Runtime>(replica: &Replica<R>, member: &Member) -> Result<(),
         "sent the state to a member that had lost its data"
     );
     Ok(())
+}
+
+/// A copy of wrong data could outvote the last correct member. So a dispute lasts until a majority agrees.
+/// A missing hash is no dispute, because a member with a damaged block may need this repair before it can answer.
+async fn check_hashes<R: Runtime>(
+    replica: &Replica<R>,
+    is_disputed: &AtomicBool,
+) -> Result<(), String> {
+    let (checker, begin) = (Checker { replica: replica.clone() }, R::Instant::now());
+    if let Some(verdict) = checker.is_disputed().await {
+        is_disputed.store(verdict, Relaxed);
+    }
+    if !is_disputed.load(Relaxed) {
+        return Ok(());
+    }
+    // Each comparison makes all members read their data.
+    R::sleep(4 * begin.elapsed()).await;
+    Err("the other members have different data; see `detcdctl endpoint hashkv --cluster`".into())
 }
 
 /// Uses the connection of the heartbeats. If an earlier process of the member still has it, that process answers.

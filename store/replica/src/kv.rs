@@ -1,5 +1,7 @@
 //! Reads and writes keys.
 
+use std::sync::atomic::AtomicBool;
+
 use detcd_budget::{Account, Charge};
 use detcd_machine::{AuthRejection, Command, Machine, Range, Rejection, Requester, Txn};
 use detcd_runtime::Runtime;
@@ -46,7 +48,17 @@ impl<R: Runtime> Replica<R> {
         by: Requester,
         command: Command,
     ) -> impl Future<Output = Result<(u64, Answer), Unavailable>> {
-        self.inner.proposals.propose(by, command)
+        self.inner.proposals.propose(by, command, None)
+    }
+
+    /// Like [`Self::propose_indexed`], but begins no attempt after `is_abandoned` was set.
+    pub fn propose_unless(
+        &self,
+        is_abandoned: &AtomicBool,
+        by: Requester,
+        command: Command,
+    ) -> impl Future<Output = Result<(u64, Answer), Unavailable>> {
+        self.inner.proposals.propose(by, command, Some(is_abandoned))
     }
 
     /// Waits until the compaction to `revision` has removed the old rows. This member must already have applied

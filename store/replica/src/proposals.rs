@@ -1,9 +1,11 @@
 //! Replicates commands and waits for their results.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 use detcd_machine::{Command, Requester};
-use detcd_raft::leader_ops::LeaderOps;
+use detcd_raft::leader_ops::{LeaderError, LeaderOps};
 use detcd_raft::{Proposal, Unavailable};
 use detcd_runtime::Runtime;
 use detcd_state::{Answer, State};
@@ -27,10 +29,12 @@ impl<R: Runtime> Proposals<R> {
         &self,
         by: Requester,
         command: Command,
+        is_abandoned: Option<&AtomicBool>,
     ) -> Result<(u64, Answer), Unavailable> {
         let pending = Pending::begin(&self.meter);
         let timed = self.state.meter().time_proposal::<R>(&command);
-        let proposed = self.leadership.bounded(self.propose_until_done(&by, &command)).await?;
+        let proposed =
+            self.leadership.bounded(self.propose_until_done(&by, &command, is_abandoned)).await?;
         pending.done();
         timed.succeeded();
         Ok(proposed)
@@ -40,10 +44,14 @@ impl<R: Runtime> Proposals<R> {
         &self,
         by: &Requester,
         command: &Command,
+        is_abandoned: Option<&AtomicBool>,
     ) -> Result<(u64, Answer), Unavailable> {
         let proposal = &Proposal::new(by, command);
         let proposing = self.leadership.ask_leader(Idempotent::No, |leader| async move {
             match leader {
+                _ if is_abandoned.is_some_and(|it| it.load(Relaxed)) => {
+                    Err(LeaderError::LeadershipLost)
+                }
                 Leader::This => {
                     lineage::wait_before_names(command, &self.leadership, &self.state).await;
                     self.local.propose(proposal.clone()).await

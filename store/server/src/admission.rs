@@ -55,7 +55,7 @@ pub(super) struct Admission<R: Runtime> {
 }
 
 /// A write holds these until this member has applied it.
-type Admitted = (Turn, Vec<Growth>, Charge);
+pub(super) type Admitted = (Turn, Vec<Growth>, Charge);
 
 impl<R: Runtime> Admission<R> {
     pub(super) fn new(replica: Replica<R>) -> Self {

@@ -67,11 +67,7 @@ impl<R: Runtime> KvService<R> {
     ) -> Result<(i64, Outcome), Status> {
         let admitted = self.admission.write(caller, &command, bytes).await?;
         let (replica, by) = (self.replica.clone(), caller.by.clone());
-        let write = Box::pin(async move {
-            let _admitted = admitted;
-            replica.propose(by, command).await
-        });
-        let answer = self.abandoned.guard(&self.replica, write).await;
+        let answer = self.abandoned.propose(replica, admitted, by, command).await;
         Ok(accepted(answer.map_err(error_mapping::unavailable)?)?)
     }
 }

@@ -74,7 +74,9 @@ impl<R: Runtime> State<R> {
         let mut others = needed(txn.clone());
         for range in [ranges(&txn), repeated_gets(&txn)].concat() {
             let own = needed(Txn { success: vec![TxnOp::Range(range.clone())], ..Txn::default() });
-            others.retain(|revision| own.binary_search(revision).is_err());
+            if !range.range_end.is_empty() {
+                others.retain(|revision| own.binary_search(revision).is_err());
+            }
             self.load(&own, account, &mut charge, drop).await?;
         }
         self.load(&others, account, &mut charge, drop).await?;

@@ -144,6 +144,10 @@ pub(super) struct Change<'a> {
 }
 
 impl Change<'_> {
+    pub(super) fn may_write(&self) -> bool {
+        !self.ranges.as_ref().is_some_and(Vec::is_empty)
+    }
+
     fn affects(&self, entry: &Entry) -> bool {
         let (Some(ranges), Some(read)) = (&self.ranges, &entry.range) else { return true };
         ranges.iter().any(|written| written.contains(start(read)) || read.contains(start(written)))
@@ -152,7 +156,7 @@ impl Change<'_> {
 
 impl Drop for Change<'_> {
     fn drop(&mut self) {
-        if self.ranges.as_ref().is_some_and(Vec::is_empty) {
+        if !self.may_write() {
             return;
         }
         let mut entries = lock(&self.cache.entries);

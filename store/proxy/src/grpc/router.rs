@@ -130,14 +130,16 @@ impl<R: Runtime> Router<R> {
                 Ok(encode(&self.registry.members(caller).await))
             }
             _ => {
+                let change = self.cache.change(path, request)?;
                 let _turn = match path {
-                    methods::PUT | methods::DELETE_RANGE | methods::TXN => account
-                        .write_turn(request.len(), TURN_PATIENCE)
-                        .await
-                        .ok_or(Error::Timeout)?,
+                    methods::PUT | methods::DELETE_RANGE | methods::TXN if change.may_write() => {
+                        account
+                            .write_turn(request.len(), TURN_PATIENCE)
+                            .await
+                            .ok_or(Error::Timeout)?
+                    }
                     _ => Turn::default(),
                 };
-                let _change = self.cache.change(path, request)?;
                 self.upstream.unary(path, caller, account, request).await
             }
         }

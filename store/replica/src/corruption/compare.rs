@@ -58,8 +58,10 @@ pub(super) fn outvoted(own: u64, local: &HashAnswer, peers: &[PeerHash]) -> Vec<
     }
 }
 
-pub(super) fn is_disputed(own: u64, local: &HashAnswer, peers: &[PeerHash]) -> bool {
-    matches!(compaction(own, local, peers), Verdict::Damaged(ids) if ids == [ANYONE] || ids.contains(&own))
+pub(super) fn is_disputed(local: &HashAnswer, peers: &[PeerHash]) -> Option<bool> {
+    let equal = peers.iter().filter(|peer| peer.answer.is_some_and(|it| it.hash == local.hash));
+    let has_majority = 2 * (equal.count() + 1) > peers.len() + 1;
+    (has_majority || !unequal(local, peers).is_empty()).then_some(!has_majority)
 }
 
 /// Compares the hashes of one compaction on all members.

@@ -8,9 +8,10 @@ use std::time::Duration;
 use detcd_machine::{Alarm, AlarmCommand, AlarmKind, Command, Requester};
 use detcd_runtime::Runtime;
 use detcd_state::HashAnswer;
+use openraft_rt::Instant as _;
 
 use self::compare::Verdict;
-use self::peer_hashes::peer_hashes;
+use self::peer_hashes::{peer_hashes, peer_hashes_within};
 use crate::Replica;
 
 pub struct Checker<R: Runtime> {
@@ -56,11 +57,15 @@ impl<R: Runtime> Checker<R> {
         false
     }
 
-    /// Whether another member has different data, and no majority shares this member's.
-    pub async fn is_disputed(&self) -> bool {
-        let Ok(local) = self.replica.hash_at(0).await else { return false };
-        let peers = peer_hashes(&self.replica, local.hash.span.revision).await;
-        compare::is_disputed(self.replica.member_id(), &local, &peers)
+    /// False if a majority shares this member's data. Otherwise true if any member differs, and else `None`.
+    pub async fn is_disputed(&self) -> Option<bool> {
+        let begin = R::Instant::now();
+        let local = self.replica.hash_at(0).await.ok()?;
+        let limit = self.replica.config().request_timeout() + 4 * begin.elapsed();
+        // The followers must have applied the revision.
+        R::sleep_until(begin + 2 * self.replica.heartbeat()).await;
+        let peers = peer_hashes_within(&self.replica, local.hash.span.revision, limit).await;
+        compare::is_disputed(&local, &peers)
     }
 
     /// Compares hashes at the current revision every `interval` while this member is the leader.

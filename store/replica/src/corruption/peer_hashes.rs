@@ -1,5 +1,7 @@
 //! Asks the other members for hashes of their data.
 
+use std::time::Duration;
+
 use detcd_api::peer;
 use detcd_machine::{HashSpan, SpanHash};
 use detcd_raft::peers::Purpose;
@@ -18,10 +20,17 @@ pub(super) struct PeerHash {
 
 /// The hashes of all other members at `revision`.
 pub(super) async fn peer_hashes<R: Runtime>(replica: &Replica<R>, revision: i64) -> Vec<PeerHash> {
+    peer_hashes_within(replica, revision, replica.config().request_timeout()).await
+}
+
+pub(super) async fn peer_hashes_within<R: Runtime>(
+    replica: &Replica<R>,
+    revision: i64,
+    limit: Duration,
+) -> Vec<PeerHash> {
     let others = replica.members().into_iter().filter(|member| member.id != replica.member_id());
     let asking = others.map(|member| async move {
         let asking = peer_hash(replica, member.id, revision);
-        let limit = replica.config().request_timeout();
         let answer = R::timeout(limit, asking).await.unwrap_or_else(|_elapsed| {
             let member = format!("{:x}", member.id);
             tracing::warn!(member, revision, "no hash to compare: the member took too long");

@@ -3,6 +3,9 @@
 use detcd_budget::{Account, Charge, Reason};
 use tonic::Status;
 
+/// A body needs room in the budget to grow beyond this size.
+const SMALL_BYTES: usize = 16 << 10;
+
 /// The part of the memory budget that one body holds.
 pub(super) struct Share {
     account: Account,
@@ -22,7 +25,9 @@ impl Share {
             return Err(Status::resource_exhausted(text));
         }
         self.charge.set(bytes.min(self.charge.bytes()));
-        self.charge.grow(bytes - self.charge.bytes()).map_err(|_| {
+        let becomes_large = (self.charge.bytes()..bytes).contains(&SMALL_BYTES);
+        let admitted = if becomes_large { self.account.admit(0).map(drop) } else { Ok(()) };
+        admitted.and_then(|()| self.charge.grow(bytes - self.charge.bytes())).map_err(|_| {
             self.account.report(Reason::Memory);
             Status::resource_exhausted(
                 "too many large requests are arriving; try again later, or raise --memory-budget-bytes",
@@ -46,6 +51,8 @@ mod tests {
         let mut bodies = [(); 8].map(|()| Share::new(careless.clone(), MIB));
         assert_eq!(bodies.iter_mut().filter_map(|it| it.resize(MIB).ok()).count(), 4);
         Share::new(budget.account("polite"), MIB).resize(MIB).unwrap();
+        bodies[7].resize(SMALL_BYTES).unwrap();
+        bodies[7].resize(SMALL_BYTES + 1).unwrap_err();
         bodies[0].resize(0).unwrap();
         bodies[7].resize(MIB).unwrap();
     }

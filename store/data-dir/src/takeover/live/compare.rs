@@ -120,7 +120,8 @@ async fn compare_keys<R: Runtime>(standby: &Standby<R>, etcd: &dyn Etcd) -> Resu
             || !theirs.kvs.iter().flat_map(|it| it.encode_to_vec()).eq(value)
         {
             return Err(MoveError::Differs(format!(
-                "its keys at revision {revision}; compare etcd's members with `etcdctl endpoint hashkv --cluster`"
+                "its keys at revision {revision}; `etcdctl endpoint hashkv --cluster` compares etcd's members, but \
+                 stalls their writes"
             )));
         }
     }

@@ -241,9 +241,15 @@ impl Etcd for RunningEtcd {
         cluster.verified.extend((!self.is_corrupt).then_some(id));
         let all = cluster.tail.keys.iter().rfind(|it| revision_of(it) == request.revision);
         let answer = all.cloned().map(|mut answer| {
+            // The sample includes the key of the last revision. Without such a key, the count is wrong instead.
+            let has_wrong_value =
+                self.is_corrupt && answer.kvs.iter().any(|kv| kv.mod_revision == request.revision);
             answer.kvs.retain(|kv| !request.count_only && kv.key == request.key);
+            if has_wrong_value && let Some(kv) = answer.kvs.first_mut() {
+                kv.value = "wrong".into();
+            }
             match request.count_only {
-                true => answer.count += i64::from(self.is_corrupt),
+                true => answer.count += i64::from(self.is_corrupt && !has_wrong_value),
                 false => answer.count = answer.kvs.len() as i64,
             }
             answer

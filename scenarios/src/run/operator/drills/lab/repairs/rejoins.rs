@@ -190,6 +190,9 @@ pub(super) async fn disputed(mut lab: Lab) -> Checked {
     lab.falsify(1, revision).await?;
     lab.await_service(1).await?;
     lab.ruin(3);
-    wait(5_000).await;
-    require(lab.members.cluster.look(3, 0).is_none(), || "a member copies disputed data".to_owned())
+    wait(8_000).await;
+    let is_refused = sim::log::warnings().keys().any(|it| it.contains("cannot repair the member"));
+    require(is_refused && lab.members.cluster.look(3, 0).is_none(), || {
+        "a member copies disputed data".to_owned()
+    })
 }
