@@ -322,6 +322,12 @@ fn update(status: &mut Status, observation: &Observation) {
 fn look(disk: &SimDisk, has_lost_disk: bool, observation: &Observation) -> Option<Witness> {
     match observation {
         Observation::Started { .. } if has_lost_disk || disk.is_damaged() => Some(Witness::Damaged),
+        // A member that has rejoined abstains, and has no entry beyond the copied state.
+        Observation::Started { vote: Some(vote), applied: applied @ 1.., last_log, .. }
+            if vote.candidate == 0 && applied == last_log && disk.counters().writes_astray > 0 =>
+        {
+            Some(Witness::Damaged)
+        }
         // Skips members whose disk was erased, because their reports may still describe the old disk.
         Observation::Durable { reach, .. } if !has_lost_disk => at_risk(disk, reach),
         _ => None,
