@@ -153,6 +153,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("clean-stop"),
     script!("careless-clients"),
     script!("self-repair"),
+    script!("rejoin-after-misdirection"),
     script!("repair-drills"),
     script!("clean-stop-with-backlog"),
     script!("clients-behind-a-proxy"),

@@ -137,14 +137,16 @@ fn forbidden_starts(
 /// each file records where its predecessor ends. Only files with durable names count, because others may not exist
 /// after a power loss.
 fn judge(astray: &[Astray], durable_names: &[String]) -> LogState {
+    // A rejoin sets the old log aside.
+    let is_log = |name: &str| name.starts_with(LOG) && !name.contains(".damaged-");
     let is_proven = |stray: &Astray, file: &str| {
-        let is_later = |name: &&String| name.starts_with(LOG) && name.as_str() > file;
+        let is_later = |name: &&String| is_log(name) && name.as_str() > file;
         let is_whole = |name: &&String| !name.ends_with(".tmp");
         stray.is_followed || durable_names.iter().filter(is_whole).any(|name| is_later(&name))
     };
     let mut state = LogState::Intact;
     for stray in astray {
-        let Some(file) = stray.file.as_deref().filter(|file| file.starts_with(LOG)) else {
+        let Some(file) = stray.file.as_deref().filter(|file| is_log(file)) else {
             continue;
         };
         if !is_proven(stray, file) {
@@ -181,6 +183,7 @@ mod tests {
             LogState::Intact,
             "no data is missing"
         );
+        assert_eq!(state(astray(Some("wal-1.log.damaged-1"), true, true)), LogState::Intact);
         assert_eq!(state(astray(None, true, false)), LogState::Intact, "the file is gone");
         assert_eq!(
             state(astray(Some("state.redb"), true, false)),
