@@ -7,18 +7,15 @@ This needs 17 GB of disk space.
   $ SERVER=$RELEASES/etcd-3.7.4/etcd cluster --cert-file server.crt --key-file server.key --trusted-ca-file ca.crt \
   >   --client-cert-auth --peer-cert-file peer.crt --peer-key-file peer.key --peer-trusted-ca-file ca.crt \
   >   --peer-client-cert-auth --quota-backend-bytes 8000000000 --snapshot-count 500 --snapshot-catchup-entries 500
-  $ fill 2000
 
 ConfigMaps bypass the API server's cache, so the watcher gets every event from the members.
+The watcher starts first, because etcd applies no write while it searches a long history.
 
   $ apiserver --watch-cache-sizes 'configmaps#0' --etcd-compaction-interval 0
+  $ start watcher objects_into watched watch && fill 2000
   $ controller_manager && managed_namespace load
-  $ touch acknowledged && start watcher objects_into watched watch && start writer objects_into acknowledged write
+  $ touch acknowledged && start writer objects_into acknowledged write
   $ note_times() { tail -n0 -f acknowledged | while read -r; do echo $EPOCHREALTIME; done; }
-
-etcd applies no write while it searches its history for the watcher.
-
-  $ eventually has_lines 1 watched
   $ start objects note_times && load_continues && start_observer
 
   $ for n in 1 2; do move $n && says d$n 'ready on'; done; move 3 && moved 1 2 3
