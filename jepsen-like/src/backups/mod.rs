@@ -1,8 +1,9 @@
-//! Runs `detcd backup save --changes` beside the workload, and restores revisions of each round.
+//! Runs `detcd backup save --changes` beside the workload, restores revisions of each round, and undoes writes.
 
 mod coverage;
 mod lag;
 mod restore;
+mod undo;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,6 +16,7 @@ use crate::cluster::spawn;
 
 pub(crate) use self::coverage::Coverage;
 pub(crate) use self::restore::Location;
+pub(crate) use self::undo::{UndoError, check_undo};
 
 /// Snapshots are frequent, so that faults hit the change from one chain to the next. The retention outlasts a round.
 const SCHEDULE: [&str; 3] = ["--changes", "--every=1m", "--keep-for=30m"];
@@ -29,6 +31,8 @@ pub(crate) struct Backups {
     pub(crate) restored: usize,
     pub(crate) stored: usize,
     pub(crate) missing: usize,
+    /// The number of keys that each undo has set back.
+    pub(crate) undone: Vec<usize>,
 }
 
 impl Backups {
@@ -46,7 +50,16 @@ impl Backups {
         std::fs::write(log, "")?;
         let job = spawn(words.into_iter().chain(SCHEDULE.map(str::to_owned)), log)?;
         let (program, lag) = (program.to_owned(), Lag::default());
-        Ok(Self { job, folder, program, lag, restored: 0, stored: 0, missing: 0 })
+        Ok(Self {
+            job,
+            folder,
+            program,
+            lag,
+            restored: 0,
+            stored: 0,
+            missing: 0,
+            undone: Vec::new(),
+        })
     }
 
     pub(crate) fn location(&mut self) -> Result<Location, String> {
@@ -66,10 +79,12 @@ impl Backups {
     }
 
     pub(crate) fn statistics(&self) -> Vec<(String, String)> {
-        let Self { restored, stored, missing, .. } = self;
+        let Self { restored, stored, missing, undone, .. } = self;
         let revisions =
             format!("{stored} stored, {missing} lost to compactions, {restored} restored");
-        [("backup revisions".to_owned(), revisions)]
+        let undos =
+            format!("{} checked, {} keys set back", undone.len(), undone.iter().sum::<usize>());
+        [("backup revisions".to_owned(), revisions), ("undos".to_owned(), undos)]
             .into_iter()
             .chain(self.lag.statistics())
             .collect()

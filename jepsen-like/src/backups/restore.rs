@@ -3,6 +3,7 @@
 use std::error::Error;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
+use std::process::ExitStatus;
 
 use detcd_api::Client;
 use detcd_api::etcdserverpb::RangeRequest;
@@ -69,7 +70,24 @@ impl Location {
             .await?)
     }
 
-    async fn command(&self, action: &str, flags: Vec<String>) -> Result<String, Box<dyn Error>> {
+    pub(super) async fn command(
+        &self,
+        action: &str,
+        flags: Vec<String>,
+    ) -> Result<String, Box<dyn Error>> {
+        let (status, output) = self.outcome(action, flags).await?;
+        if status.success() {
+            Ok(output)
+        } else {
+            Err(format!("`backup {action}` failed: {output}").into())
+        }
+    }
+
+    pub(super) async fn outcome(
+        &self,
+        action: &str,
+        flags: Vec<String>,
+    ) -> Result<(ExitStatus, String), Box<dyn Error>> {
         let scratch = scratch()?;
         let log = scratch.path().join("output");
         let words =
@@ -78,12 +96,7 @@ impl Location {
         let mut process = spawn(words.into_iter().chain(flags), &log)?;
         let ended = async || process.try_wait().transpose();
         let status = eventually(&format!("`backup {action}` does not end"), ended).await??;
-        let output = std::fs::read_to_string(log)?;
-        if status.success() {
-            Ok(output)
-        } else {
-            Err(format!("`backup {action}` failed: {output}").into())
-        }
+        Ok((status, std::fs::read_to_string(log)?))
     }
 }
 

@@ -3,7 +3,7 @@
 use std::fmt::{self, Display, Formatter};
 use std::fs::File;
 use std::io;
-use std::os::unix::process::CommandExt;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
@@ -12,6 +12,7 @@ use launcher::{MemberFlags, Process, Signal};
 use tokio::time::{Instant, sleep};
 
 use super::resources::{LogLines, Usage};
+use super::takeover::Takeover;
 use super::wall_clock::{self, WallClock};
 
 /// Grace period between SIGTERM and SIGKILL.
@@ -46,6 +47,8 @@ pub(crate) enum Incident {
     Ended(ExitStatus, Disk),
     /// The process did not end in time after SIGTERM and was killed.
     Lingered(Duration),
+    /// `detcd takeover live` ended while etcd still ran.
+    TakeoverEnded(ExitStatus),
 }
 
 impl Incident {
@@ -59,6 +62,9 @@ impl Display for Incident {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         match self {
             Self::Ended(status, _) => write!(out, "ended by itself ({status})"),
+            Self::TakeoverEnded(status) => {
+                write!(out, "has a takeover that ended by itself ({status})")
+            }
             Self::Lingered(after) => write!(out, "still ran {} s after SIGTERM", after.as_secs()),
         }
     }
@@ -73,6 +79,7 @@ pub(crate) struct Member {
     log_lines: LogLines,
     clock: Option<WallClock>,
     child: Option<Process>,
+    takeover: Option<Takeover>,
     state: MemberState,
     disk: Disk,
     incidents: Vec<Incident>,
@@ -95,6 +102,7 @@ impl Member {
             log,
             clock,
             child: None,
+            takeover: None,
             state: MemberState::Down,
             disk: Disk::Healthy,
             incidents: Vec::new(),
@@ -118,7 +126,11 @@ impl Member {
         self.flags.address()
     }
 
-    pub(super) fn process(&self) -> Option<u32> {
+    pub(super) fn processes(&self) -> Vec<u32> {
+        self.takeover.iter().map(|it| it.process.id()).chain(self.process()).collect()
+    }
+
+    fn process(&self) -> Option<u32> {
         self.child.as_ref().map(|child| child.id())
     }
 
@@ -137,6 +149,23 @@ impl Member {
         self.child = Some(spawn(words, &self.log)?);
         (self.state, self.disk) = (MemberState::Running, disk);
         Ok(())
+    }
+
+    pub(super) fn start_takeover(&mut self, detcd: &Path) -> io::Result<()> {
+        let etcd = self.process().ok_or_else(|| io::Error::other("etcd does not run"))?;
+        self.takeover = Some(Takeover::start(detcd, etcd, self.clock.as_ref(), &self.log)?);
+        Ok(())
+    }
+
+    /// False again once the takeover is the member.
+    pub(crate) fn has_takeover(&self) -> bool {
+        self.takeover.is_some()
+    }
+
+    pub(crate) fn kill_takeover(&mut self) {
+        if let Some(takeover) = self.takeover.take() {
+            takeover.kill();
+        }
     }
 
     /// Sends SIGKILL and waits for the process to end.
@@ -199,6 +228,10 @@ impl Member {
         self.log_lines.copy_end(to)
     }
 
+    pub(crate) fn count_in_log(&self, text: &str) -> io::Result<usize> {
+        Ok(String::from_utf8_lossy(&std::fs::read(&self.log)?).matches(text).count())
+    }
+
     pub(crate) fn last_words(&self, lines: usize) -> Vec<String> {
         self.log_lines.last(lines)
     }
@@ -208,13 +241,23 @@ impl Member {
         std::mem::take(&mut self.incidents)
     }
 
-    /// Records an incident if the process ended without a signal from the test.
+    /// Records an incident if the process ended without a signal from the test or from its takeover.
     fn look(&mut self) {
         let is_wanted = self.state == MemberState::Stopping;
         if let Some(status) = self.ended()
             && !is_wanted
         {
-            self.incidents.push(Incident::Ended(status, self.disk));
+            match self.takeover.take_if(|_| status.signal() == Some(Signal::KILL.as_raw())) {
+                Some(Takeover { process, program, .. }) => {
+                    self.command[0] = program;
+                    (self.child, self.state) = (Some(process), MemberState::Running);
+                }
+                None => self.incidents.push(Incident::Ended(status, self.disk)),
+            }
+        }
+        if let Some(status) = self.takeover.as_mut().and_then(|it| it.process.try_wait().ok()?) {
+            self.incidents.push(Incident::TakeoverEnded(status));
+            self.kill_takeover();
         }
     }
 
@@ -255,6 +298,7 @@ impl Member {
 
 impl Drop for Member {
     fn drop(&mut self) {
+        self.kill_takeover();
         self.forget_process();
     }
 }
@@ -263,6 +307,12 @@ impl Drop for Member {
 pub(crate) fn spawn(words: impl IntoIterator<Item = String>, log: &Path) -> io::Result<Process> {
     let mut words = end_with_parent().into_iter().chain(words);
     let mut command = Command::new(words.next().expect("a command has a program"));
+    // The tools refuse a flag whose variable is also set.
+    for (name, _) in std::env::vars_os() {
+        if name.as_encoded_bytes().starts_with(b"ETCDCTL_") {
+            command.env_remove(name);
+        }
+    }
     // The process gets its own group, so that Ctrl-C in the terminal signals only the test program.
     Process::spawn_logged(command.args(words).process_group(0), log)
 }

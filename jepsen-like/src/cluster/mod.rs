@@ -11,6 +11,7 @@ mod member;
 mod network;
 mod resources;
 mod server;
+mod takeover;
 mod wall_clock;
 
 use std::io;
@@ -80,8 +81,17 @@ impl Cluster {
     pub(crate) fn start_on(&mut self, number: usize, disk: Disk) -> io::Result<()> {
         let member = self.member(number);
         member.start(disk)?;
-        let process = member.process();
-        self.network.set_process(number, process);
+        let processes = member.processes();
+        self.network.set_processes(number, processes);
+        Ok(())
+    }
+
+    /// Starts `detcd takeover live` beside a member's etcd. It becomes the member when it has killed etcd.
+    pub(crate) fn start_takeover(&mut self, number: usize, detcd: &Path) -> io::Result<()> {
+        let member = self.member(number);
+        member.start_takeover(detcd)?;
+        let processes = member.processes();
+        self.network.set_processes(number, processes);
         Ok(())
     }
 

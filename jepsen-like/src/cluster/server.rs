@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use jepsen_like::workload::Version;
 use launcher::MemberFlags;
 
 use super::wall_clock;
@@ -61,6 +62,10 @@ impl Server {
     /// The release of the program, if it is etcd itself.
     pub(crate) fn etcd_release(&self) -> Option<&str> {
         self.is_go.then_some(&self.version)
+    }
+
+    pub(crate) fn etcd_version(&self) -> Option<Version> {
+        Version::parse(self.etcd_release()?)
     }
 
     /// The library that steps the program's wall clock, or the reason why the clock cannot be stepped.

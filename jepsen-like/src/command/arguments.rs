@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
+use jepsen_like::workload::Version;
 use scenario_language::Span;
 
 use super::resource_limits::Limits;
@@ -69,9 +70,12 @@ pub(super) struct Options {
     /// Folder for the report pages.
     #[arg(long, value_name = "FOLDER", default_value = "target/jepsen-reports")]
     report_dir: PathBuf,
-    /// Stores all changes with `detcd backup`, and restores revisions of each round (only detcd).
+    /// Stores all changes with `detcd backup`, and checks restores and an undo after each round (only detcd).
     #[arg(long)]
     backups: bool,
+    /// Starts the cluster on this etcd, and moves it with `detcd takeover live` in the first round (only detcd).
+    #[arg(long, value_name = "ETCD", conflicts_with_all = ["careless_clients", "damaged_files", "lost_disks"])]
+    move_from: Option<PathBuf>,
     #[command(flatten)]
     trials: Trials,
     #[command(flatten)]
@@ -84,6 +88,8 @@ pub(super) struct Settings {
     /// Whether the members' resource usage is checked for limits and steady growth.
     pub(super) is_soak: bool,
     pub(super) server: Server,
+    /// The etcd that the members run until the live move.
+    pub(super) move_from: Option<Server>,
     pub(super) members: usize,
     pub(super) length: Duration,
     pub(super) round: Duration,
@@ -124,6 +130,22 @@ impl Options {
         }
     }
 
+    fn etcd(&self, server: &Server) -> Result<Option<Server>, String> {
+        let Some(path) = &self.move_from else { return Ok(None) };
+        if server.etcd_release().is_some() {
+            return Err("--move-from needs detcd as --server".to_owned());
+        }
+        let etcd = Server::find(path, server.flags()).map_err(|it| format!("--move-from: {it}"))?;
+        let movable = Version::new(3, 5, 0)..Version::new(3, 8, 0);
+        match etcd.etcd_version().filter(|it| movable.contains(it)) {
+            None => Err(format!("--move-from needs etcd 3.5 to 3.7, not {}", etcd.title())),
+            Some(version) if self.members == 1 && version < Version::new(3, 5, 5) => {
+                Err("--move-from needs etcd 3.5.5 or later for a single member".to_owned())
+            }
+            Some(_) => Ok(Some(etcd)),
+        }
+    }
+
     pub(super) fn settings(self, is_soak: bool) -> Result<Settings, String> {
         if !(LENGTH_MIN..=LENGTH_MAX).contains(&self.length) {
             return Err("--for must be from 10s to 168h".to_owned());
@@ -132,6 +154,7 @@ impl Options {
             return Err("--round must be from 10s to 10m".to_owned());
         }
         let server = self.server()?;
+        let move_from = self.etcd(&server)?;
         let has_tracer = which("strace").is_some();
         if !has_tracer {
             super::complain("strace is not installed: there will be no slow and no failing disks");
@@ -159,6 +182,7 @@ impl Options {
         Ok(Settings {
             is_soak,
             server,
+            move_from,
             faults: self.faults,
             members: self.members,
             length: self.length,

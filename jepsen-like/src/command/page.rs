@@ -24,7 +24,7 @@ pub(super) fn write(settings: &Settings, ran: &Ran) -> io::Result<Verdict> {
     let campaign = record(settings, ran);
     let written = reports::write(&settings.report_dir, &campaign)?;
     std::fs::write(settings.report_dir.join(SCRIPT), &settings.script)?;
-    if settings.trials.any() || settings.backups {
+    if settings.trials.any() || settings.backups || settings.move_from.is_some() {
         for (name, value) in statistics(ran) {
             say(&format!("{name}: {value}"));
         }
@@ -100,6 +100,9 @@ fn record(settings: &Settings, ran: &Ran) -> Campaign {
     };
     let server = settings.server.title();
     let mut about = format!("{} processes of {server} on one machine", settings.members);
+    if let Some(etcd) = &settings.move_from {
+        about.push_str(&format!(", started on {}", etcd.title()));
+    }
     if ran.length < settings.length {
         let (ran, planned) = (ran.length.as_secs(), settings.length.as_secs());
         about.push_str(&format!(", interrupted after {ran} s of {planned} s"));
@@ -147,6 +150,9 @@ fn command(settings: &Settings) -> String {
     }
     for flag in settings.trials.flags().chain(settings.backups.then_some("--backups")) {
         command.push_str(&format!(" {flag}"));
+    }
+    if let Some(etcd) = &settings.move_from {
+        command.push_str(&format!(" --move-from {}", quoted(&etcd.binary().to_string_lossy())));
     }
     for flag in settings.server.flags() {
         command.push_str(&format!(" --server-flag={}", quoted(flag)));

@@ -12,6 +12,8 @@ use jepsen_like::history::Blob;
 use jepsen_like::workload::Session;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::runtime::Builder;
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 use tonic::body::Body;
 use tower_service::Service;
@@ -55,6 +57,16 @@ impl Careless {
 
     /// Returns the number of calls that the member has accepted.
     pub(super) async fn run(self, clients: &Clients, member: usize) -> Result<u64, String> {
+        let (clients, (sender, result)) = (clients.clone(), oneshot::channel());
+        // On the main thread, this load would delay the polite client and the links between the members.
+        std::thread::spawn(move || {
+            let runtime = Builder::new_current_thread().enable_all().build();
+            sender.send(runtime.expect("a runtime starts").block_on(self.load(&clients, member)))
+        });
+        result.await.expect("a client does not panic")
+    }
+
+    async fn load(self, clients: &Clients, member: usize) -> Result<u64, String> {
         let calls = Calls { clients, member, accepted: Cell::new(0) };
         let problem = format!("member {member} accepts no call of {}", self.name());
         let load = async {

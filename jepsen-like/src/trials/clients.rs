@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use detcd_api::Client;
-use detcd_api::etcdserverpb::{HashKvRequest, StatusRequest};
+use detcd_api::etcdserverpb::{HashKvRequest, StatusRequest, StatusResponse};
 use jepsen_like::history::{Blob, PutRequest, RangeRequest, Request};
 use jepsen_like::http2::TcpChannel;
 use jepsen_like::workload::{RealWorld, Recorder, Session, World};
@@ -14,7 +14,7 @@ use crate::tcp::TcpWorld;
 /// Time limit of one request.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 /// A repair takes seconds. The rest of the time is for a busy machine.
-const LIMIT: Duration = Duration::from_secs(120);
+pub(crate) const LIMIT: Duration = Duration::from_secs(120);
 const POLL: Duration = Duration::from_millis(300);
 /// The default of HTTP/2. With a larger window, this process would buffer the responses that nobody reads.
 const WINDOW_BYTES: u32 = 65_535;
@@ -34,17 +34,31 @@ impl Clients {
         self.world.connect(member, PATIENCE, WINDOW_BYTES).await
     }
 
-    /// The history lacks the requests of this client, so it must not write.
-    pub(super) async fn unrecorded(&self, member: usize) -> Option<Client<TcpChannel>> {
+    /// The history lacks the requests of this client, so it must not write during a round.
+    pub(crate) async fn unrecorded(&self, member: usize) -> Option<Client<TcpChannel>> {
         let origin = format!("http://{}", self.world.address(member)).parse().ok()?;
         Some(Client::new(self.channel(member).await?, origin))
     }
 
     pub(super) async fn term(&self, member: usize) -> Result<u64, String> {
+        Ok(self.status(member).await?.raft_term)
+    }
+
+    /// The cluster id and the member id that each member reports.
+    pub(crate) async fn ids(&self) -> Result<Vec<(u64, u64)>, String> {
+        let mut ids = Vec::new();
+        for member in 1..=self.world.count() {
+            let header = self.status(member).await?.header.unwrap_or_default();
+            ids.push((header.cluster_id, header.member_id));
+        }
+        Ok(ids)
+    }
+
+    async fn status(&self, member: usize) -> Result<StatusResponse, String> {
         eventually(&format!("member {member} reports no status"), async || {
             let mut client = self.unrecorded(member).await?.maintenance();
             let status = timeout(PATIENCE, client.status(StatusRequest {})).await.ok()?.ok()?;
-            Some(status.get_ref().raft_term)
+            Some(status.into_inner())
         })
         .await
     }

@@ -12,7 +12,7 @@ mod record;
 
 pub(crate) use self::bulk::{Bulk, Row};
 pub(crate) use self::careless::Careless;
-pub(crate) use self::clients::{Clients, PATIENCE, eventually};
+pub(crate) use self::clients::{Clients, LIMIT, PATIENCE, eventually};
 pub(crate) use self::record::{Record, Trial};
 
 /// The bulk data exceeds this budget. The small cache makes reads reach the damaged blocks.

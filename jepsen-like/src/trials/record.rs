@@ -21,6 +21,8 @@ pub(crate) struct Record {
     pub(crate) polite: BTreeMap<Careless, Experience>,
     /// How long the repairs took that no other fault disturbed, by the kind of damage.
     pub(crate) repairs: BTreeMap<&'static str, Vec<Duration>>,
+    /// The longest time without an acknowledged write during the live move.
+    pub(crate) move_gap: Option<Duration>,
 }
 
 impl Record {
@@ -30,6 +32,9 @@ impl Record {
         });
         let repairs =
             self.repairs.iter().map(|(kind, times)| (format!("repair of {kind}"), describe(times)));
-        polite.chain(repairs).collect()
+        let gap = self.move_gap.map(|gap| {
+            ("longest gap between writes in the move".to_owned(), format!("{} ms", gap.as_millis()))
+        });
+        polite.chain(repairs).chain(gap).collect()
     }
 }

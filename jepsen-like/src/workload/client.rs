@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::generate::{Generator, key};
-use super::{Endpoints, Session, StopSign, Workload, World};
+use super::{Endpoints, Session, StopSign, Workload, World, etcd_bugs};
 use crate::dice::Dice;
 use crate::history::{Blob, PutRequest, Request, Response};
 
@@ -50,9 +50,12 @@ impl<W: World> Client<W> {
         let recorder = self.session.recorder().clone();
         let op = recorder.new_op();
         let patience = Duration::from_millis(*dice.pick(&PATIENCE_MS));
-        let request = recorder.knowledge(|knowledge| {
+        let mut request = recorder.knowledge(|knowledge| {
             Generator::new(dice, op, self.workload.keys, knowledge).request(&self.workload.mix)
         });
+        if let Some(etcd) = recorder.avoided_etcd() {
+            etcd_bugs::avoid(etcd, &mut request);
+        }
         let compaction = match &request {
             Request::Compact(compact) => Some(compact.revision),
             _ => None,

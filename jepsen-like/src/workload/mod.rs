@@ -12,6 +12,7 @@ pub mod convert;
 mod election_calls;
 mod election_observer;
 mod endpoints;
+mod etcd_bugs;
 mod final_checks;
 mod generate;
 mod knowledge;

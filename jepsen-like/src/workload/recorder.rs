@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::Knowledge;
+use super::{Knowledge, Version};
 use crate::history::{
     AccessLine, AccessRecord, ClientId, Event, Info, LeaderLine, LockResponse, MaintenanceLine,
     MemberId, Micros, OpId, Refusal, RefusalKind, Request, Response, WatchId, WatchLine,
@@ -29,6 +29,7 @@ struct State {
     snapshots: Vec<SavedSnapshot>,
     tally: Tally,
     knowledge: Knowledge,
+    avoided_etcd: Option<Version>,
 }
 
 impl fmt::Debug for Recorder {
@@ -210,6 +211,15 @@ impl Recorder {
 
     pub fn knowledge<T>(&self, look: impl FnOnce(&mut Knowledge) -> T) -> T {
         look(&mut self.lock().knowledge)
+    }
+
+    /// Makes all clients avoid the requests that trigger known bugs of this release. `None` allows all requests again.
+    pub fn avoid_bugs_of_etcd(&self, release: Option<Version>) {
+        self.lock().avoided_etcd = release;
+    }
+
+    pub(super) fn avoided_etcd(&self) -> Option<Version> {
+        self.lock().avoided_etcd
     }
 
     pub fn tally(&self) -> Tally {

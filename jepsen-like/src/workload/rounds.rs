@@ -100,7 +100,9 @@ impl<W: RealWorld> Rounds<W> {
             }
             Err(missed) => (Version::NEWEST, Some(missed)),
         };
-        let events = self.recorder.take();
+        let mut events = self.recorder.take();
+        // Clients on different threads can record their events out of order.
+        events.sort_by_key(Event::time);
         self.open = open(&events, self.recorder.now());
         let (history, missed) = (History::from(events), missed.into_iter().collect());
         Round { history, missed, tally: self.recorder.tally(), version }

@@ -8,6 +8,10 @@ impl Version {
     /// Later than every release, so all features are available.
     pub const NEWEST: Self = Self(u64::MAX, 0, 0);
 
+    pub const fn new(major: u64, minor: u64, patch: u64) -> Self {
+        Self(major, minor, patch)
+    }
+
     /// Parses `3.5.1` and `3.5.1-rc.0`.
     pub fn parse(text: &str) -> Option<Self> {
         let release = text.split(['-', '+']).next()?;

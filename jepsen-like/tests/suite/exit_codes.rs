@@ -19,6 +19,13 @@ fn invalid_arguments_are_a_harness_error() {
 }
 
 #[test]
+fn a_live_move_refuses_trials() {
+    let output = jepsen_like(&["run", "--move-from", "etcd", "--lost-disks"]);
+    assert_eq!(output.status.code(), Some(3));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("cannot be used with '--lost-disks'"));
+}
+
+#[test]
 fn help_succeeds() {
     let output = jepsen_like(&["--help"]);
     assert_eq!(output.status.code(), Some(0));

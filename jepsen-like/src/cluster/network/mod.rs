@@ -42,8 +42,8 @@ pub(crate) struct Network {
     _proxies: JoinSet<()>,
 }
 
-/// The process id of each member.
-type Processes = Arc<Mutex<BTreeMap<usize, u32>>>;
+/// The process ids of each member, which has two during a live move.
+type Processes = Arc<Mutex<BTreeMap<usize, Vec<u32>>>>;
 
 impl Network {
     pub(super) async fn open(peer_ports: Vec<u16>) -> io::Result<Self> {
@@ -68,13 +68,8 @@ impl Network {
         format!("http://127.0.0.1:{}", self.ports[member - 1])
     }
 
-    /// Sets a member's current process; `None` if the member is down.
-    pub(super) fn set_process(&self, member: usize, process: Option<u32>) {
-        let mut processes = self.processes.lock().unwrap_or_else(PoisonError::into_inner);
-        match process {
-            Some(process) => processes.insert(member, process),
-            None => processes.remove(&member),
-        };
+    pub(super) fn set_processes(&self, member: usize, ids: Vec<u32>) {
+        self.processes.lock().unwrap_or_else(PoisonError::into_inner).insert(member, ids);
     }
 
     /// Changes the link in one direction.

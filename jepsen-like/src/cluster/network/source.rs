@@ -17,7 +17,7 @@ impl Sockets {
             let socket = format!("socket:[{}]", inode(table, from, to)?);
             processes
                 .iter()
-                .find(|(_, process)| holds(**process, &socket))
+                .find(|(_, ids)| ids.iter().any(|id| holds(*id, &socket)))
                 .map(|(member, _)| *member)
         };
         owner(&self.0).or_else(|| {
@@ -58,7 +58,7 @@ mod tests {
         let processes = Processes::default();
         let mut sockets = Sockets::default();
         assert_eq!(sockets.member(&processes, from, to.port()), None);
-        processes.lock().expect("the mutex is not poisoned").insert(3, std::process::id());
+        processes.lock().expect("the mutex is not poisoned").insert(3, vec![std::process::id()]);
         assert_eq!(sockets.member(&processes, from, to.port()), Some(3));
     }
 }

@@ -1,8 +1,10 @@
 //! Runs the test as a series of rounds, each with client load and faults. After each round, all faults end, and the
 //! members must serve requests and have the same data.
 
+mod live_move;
 mod restores;
 mod trials;
+mod undo;
 
 use std::io;
 use std::time::Duration;
@@ -18,10 +20,10 @@ use super::samples::Samples;
 use super::signals::Signals;
 use super::{complain, page, resource_limits, say};
 use crate::backups::Backups;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Server};
 use crate::faults::{Fault, Injector};
 use crate::tcp::TcpWorld;
-use crate::trials::Record;
+use crate::trials::{Clients, Record};
 
 /// Number of clients, which together send the configured number of requests per second.
 const CLIENTS: u32 = 8;
@@ -93,7 +95,9 @@ pub(super) async fn run(settings: &Settings) -> io::Result<Verdict> {
         say(&format!("member {veteran} is never restarted, to show growth"));
     }
     let clock_library = settings.clock_library.as_deref();
-    let cluster = Cluster::start(&settings.server, settings.members, clock_library).await?;
+    let etcd = settings.move_from.as_ref();
+    let founder = etcd.unwrap_or(&settings.server);
+    let cluster = Cluster::start(founder, settings.members, clock_library).await?;
     std::fs::create_dir_all(&settings.report_dir)?;
     let log = settings.report_dir.join("backup.log");
     let job = || Backups::start(settings.server.binary(), &cluster.client_addresses(), &log);
@@ -112,6 +116,7 @@ pub(super) async fn run(settings: &Settings) -> io::Result<Verdict> {
             ..Workload::default()
         },
     );
+    load.recorder().avoid_bugs_of_etcd(etcd.and_then(Server::etcd_version));
     let mut run = Run {
         settings,
         signals: signals.clone(),
@@ -172,7 +177,11 @@ impl Run<'_> {
                 self.look()?;
                 sleep(TICK).await;
             }
-            let is_sound = !trials.any() || (ready.is_raised() && self.trials(number).await?);
+            let is_sound = if number == 0 && self.settings.move_from.is_some() {
+                ready.is_raised() && self.live_move().await
+            } else {
+                !trials.any() || (ready.is_raised() && self.trials(number).await?)
+            };
             if is_sound {
                 self.inject(start, end).await?;
             }
@@ -181,6 +190,9 @@ impl Run<'_> {
             self.load = Some(load);
             if ready.is_raised() {
                 self.restores(number, &mut round.history).await;
+            }
+            if is_sound && round.missed.is_empty() {
+                self.undo(number).await;
             }
             let file = self.settings.report_dir.join(format!("history-{number}.jsonl"));
             self.judging.push(tokio::task::spawn_blocking(move || judge(&round, &file)));
@@ -191,6 +203,10 @@ impl Run<'_> {
             start = end;
         }
         self.collect(true).await
+    }
+
+    fn clients(&self) -> Clients {
+        Clients { world: self.world.clone(), recorder: self.recorder.clone() }
     }
 
     /// Looks after the members until `work` ends.

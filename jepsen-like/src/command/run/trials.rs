@@ -49,7 +49,7 @@ impl Loss {
 impl Run<'_> {
     /// Returns false if the cluster has failed a trial. Further damage could then destroy the last copy of a row.
     pub(super) async fn trials(&mut self, round: u64) -> io::Result<bool> {
-        let clients = Clients { world: self.world.clone(), recorder: self.recorder.clone() };
+        let clients = self.clients();
         let mut dice = self.world.dice(&format!("trials of round {round}"));
         match self.each_trial(&clients, &mut dice).await {
             Ok(()) => Ok(true),
@@ -183,7 +183,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    fn note(&mut self, kind: &'static str, member: usize) {
+    pub(super) fn note(&mut self, kind: &'static str, member: usize) {
         let at = self.started.elapsed();
         say(&format!("{} s: {kind}, member {member}", at.as_secs()));
         self.record.trials.push(Trial { kind, member, at });

@@ -17,7 +17,7 @@ use tonic::Streaming;
 
 use super::login::{Login, authenticate, client};
 use super::world::{WINDOW_BYTES, World};
-use super::{Endpoints, Recorder, StopSign};
+use super::{Endpoints, Recorder, StopSign, etcd_bugs};
 use crate::dice::Dice;
 use crate::history::{ClientId, WatchId};
 
@@ -253,6 +253,9 @@ impl<W: World> Watcher<W> {
     async fn pause(&self, connection: &Connection, dice: &mut Dice) {
         for _ in 0..dice.between(1..=4) {
             self.machine.sleep(dice.millis(50..=1_200)).await;
+            if !self.may_request_progress() {
+                continue;
+            }
             let union = RequestUnion::ProgressRequest(WatchProgressRequest {});
             let request = WatchRequest { request_union: Some(union) };
             // If the stream is broken, the next read reports the error.
@@ -261,13 +264,17 @@ impl<W: World> Watcher<W> {
         self.machine.sleep(dice.millis(50..=1_200)).await;
     }
 
+    fn may_request_progress(&self) -> bool {
+        self.recorder.avoided_etcd().is_none_or(etcd_bugs::reports_progress_in_order)
+    }
+
     /// Requests progress or cancels a watch at random. Returns false if the stream is broken.
     fn speak(&self, connection: &Connection, watches: &mut [Watch], dice: &mut Dice) -> bool {
         let send = |union| {
             let request = WatchRequest { request_union: Some(union) };
             connection.requests.try_send(request).is_ok()
         };
-        if self.hurry.is_raised() || dice.percent(15) {
+        if self.hurry.is_raised() || (dice.percent(15) && self.may_request_progress()) {
             return send(RequestUnion::ProgressRequest(WatchProgressRequest {}));
         }
         if self.habit != WatcherMode::Complete && dice.percent(2) {
