@@ -190,8 +190,9 @@ impl Account {
     pub async fn write_turn(&self, bytes: usize, patience: Duration) -> Option<Turn> {
         let Some(open) = &self.0 else { return Some(Turn::default()) };
         let (budget, size) = (&open.connection.budget, WRITE_OVERHEAD_BYTES + bytes);
-        let waiting = match budget.writes.enter(&open.party().write_clock, size, size) {
-            Ok(turn) => return Some(turn),
+        let write = budget.floods.begin(open.party(), size);
+        let waiting = match budget.writes.enter(&open.party().write_clock, write.weight, size) {
+            Ok(turn) => return Some(turn.of(write)),
             Err(ticket) => Box::pin(open.wait(ticket, Reason::Writes)),
         };
         let _waiting = open.connection.backlog.charge(size);
@@ -199,7 +200,7 @@ impl Account {
             open.report(Reason::Writes);
         }
         match select(waiting, (budget.sleep)(patience)).await {
-            Either::Left((turn, _)) => Some(turn),
+            Either::Left((turn, _)) => Some(turn.of(write)),
             Either::Right(_) => None,
         }
     }
@@ -252,7 +253,7 @@ impl Account {
 }
 
 impl Open {
-    fn party(&self) -> &Party {
+    fn party(&self) -> &Arc<Party> {
         self.user.as_ref().unwrap_or(&self.connection.party)
     }
 

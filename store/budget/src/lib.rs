@@ -13,6 +13,7 @@
 //! Writes and steps of long reads also take a [`Turn`]. Turns are shared by user, or else by connection.
 
 mod account;
+mod floods;
 mod own_task;
 mod pool;
 mod slowed;
@@ -28,6 +29,7 @@ use futures_util::future::BoxFuture;
 use openraft_rt::Instant;
 use tokio::sync::Notify;
 
+use self::floods::Floods;
 use self::pool::Pool;
 use self::slowed::SlowedClients;
 use self::turns::{Party, Turns};
@@ -54,6 +56,7 @@ struct Shared {
     responses: Arc<Pool>,
     results: Arc<Pool>,
     writes: Arc<Turns>,
+    floods: Floods,
     reads: Arc<Turns>,
     users: Mutex<BTreeMap<String, Arc<Party>>>,
     slowed: Mutex<SlowedClients>,
@@ -81,6 +84,7 @@ impl Budget {
             responses: Pool::new(bytes / 4),
             results: Pool::new(bytes / 2),
             writes: Turns::new(WRITE_BYTES),
+            floods: Floods::default(),
             reads: Turns::new(READ_STEPS),
             users: Mutex::default(),
             slowed: Mutex::default(),

@@ -3,12 +3,13 @@
 //! Each party has a virtual clock that advances by the cost of its work. The work with the earliest start runs next.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex};
 
 use tokio::sync::oneshot;
 
+use crate::floods::Unfinished;
 use crate::lock;
 
 /// An idle party starts this much cost before the busy ones, so its few requests pass all waiting work.
@@ -21,6 +22,7 @@ pub(crate) struct Party {
     pub(crate) name: Arc<str>,
     pub(crate) write_clock: AtomicU64,
     pub(crate) read_clock: AtomicU64,
+    pub(crate) unfinished_bytes: AtomicUsize,
 }
 
 impl Party {
@@ -29,7 +31,12 @@ impl Party {
         let plain =
             |it: char| if it.is_alphanumeric() || " .:@/_-[]".contains(it) { it } else { '?' };
         let name: String = name.chars().take(NAME_CHARS_MAX).map(plain).collect();
-        Arc::new(Self { name: name.into(), write_clock: 0.into(), read_clock: 0.into() })
+        Arc::new(Self {
+            name: name.into(),
+            write_clock: 0.into(),
+            read_clock: 0.into(),
+            unfinished_bytes: 0.into(),
+        })
     }
 }
 
@@ -55,7 +62,14 @@ struct State {
 /// Lets waiting work run when it is dropped. The default belongs to no queue.
 #[derive(Debug, Default)]
 pub struct Turn {
+    _write: Option<Unfinished>,
     _running: Option<Running>,
+}
+
+impl Turn {
+    pub(crate) fn of(self, write: Unfinished) -> Self {
+        Self { _write: Some(write), ..self }
+    }
 }
 
 #[derive(Debug)]
@@ -101,7 +115,7 @@ impl Turns {
     }
 
     fn turn(self: &Arc<Self>, size: usize) -> Turn {
-        Turn { _running: Some(Running { turns: Arc::clone(self), size }) }
+        Turn { _write: None, _running: Some(Running { turns: Arc::clone(self), size }) }
     }
 }
 

@@ -18,7 +18,7 @@ use crate::run::operator::drills::requests::{answer, succeed};
 use crate::run::operator::drills::watches::Conversation;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 5] = [
+pub(super) const EXPERIMENTS: [Experiment; 6] = [
     Experiment {
         name: "unpaged reads",
         settings: small_budget,
@@ -38,6 +38,11 @@ pub(super) const EXPERIMENTS: [Experiment; 5] = [
         name: "abandoned writes",
         settings: |_| settings(1, |_| {}),
         perform: |lab| abandoned_writes(lab).boxed(),
+    },
+    Experiment {
+        name: "a lasting flood of writes",
+        settings: |_| settings(1, |_| {}),
+        perform: |lab| lasting_flood(lab).boxed(),
     },
     client_limits::EXPERIMENT,
 ];
@@ -212,6 +217,32 @@ async fn flood_of_writes(lab: Lab) -> Checked {
     // The flood needs four rounds of turns, with a few syncs each.
     let took = lab.now() - begin;
     require(took < 16 * sync, || format!("a flood takes {took:?}"))?;
+    lab.expect_free_budget().await
+}
+
+/// A flood that has met a polite client keeps few writes in flight.
+async fn lasting_flood(lab: Lab) -> Checked {
+    const VALUE_BYTES: usize = 64 << 10;
+    const LANES: usize = 48;
+    let (polite, careless) = (lab.ready().await?, lab.connect(1).await?);
+    lab.stall(1, "wal", Duration::from_millis(200), REACTION);
+    let lane = async |_| {
+        for _ in 0..4 {
+            put(&careless, "flood", VALUE_BYTES).await?;
+        }
+        Ok(())
+    };
+    let polite_writes = async {
+        wait(150).await;
+        put(&polite, "polite", 0).await?;
+        let second = put(&polite, "polite", 0).await?;
+        let third = put(&polite, "polite", 0).await?;
+        let between = third - second - 1;
+        require(between < LANES as i64 * 2 / 3, || {
+            format!("a flood gets {between} writes between two polite ones")
+        })
+    };
+    tokio::try_join!(biased; try_join_all((0..LANES).map(lane)), polite_writes)?;
     lab.expect_free_budget().await
 }
 
