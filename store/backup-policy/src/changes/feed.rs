@@ -98,6 +98,11 @@ impl Feed {
         self.waiting_bytes >= WAITING_BYTES_MAX
     }
 
+    /// The last received revision that precedes all waiting events for which `stops` holds.
+    pub(super) fn revision_before(&self, stops: impl Fn(&KeyValue) -> bool) -> i64 {
+        self.waiting.iter().find(|it| stops(it)).map_or(self.revision, |it| it.mod_revision - 1)
+    }
+
     /// Removes the events up to `revision`.
     pub(super) fn take(&mut self, revision: i64) -> Vec<KeyValue> {
         let count = self.waiting.partition_point(|event| event.mod_revision <= revision);

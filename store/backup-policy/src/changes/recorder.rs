@@ -123,10 +123,29 @@ impl Recorder {
         must_mark: bool,
     ) -> Result<(), Setback> {
         self.write::<R>(site).await?;
-        let mut feed = match self.feed.take() {
-            Some(feed) => listen::<R>(feed).await?,
-            None => self.open::<R>(site).await?,
+        let (mut feed, listened) = match self.feed.take() {
+            Some(feed) => listen::<R>(feed).await,
+            None => (self.open::<R>(site).await?, Ok(())),
         };
+        let outcome = match listened {
+            Ok(()) => self.reach_present::<R>(site, &mut feed, must_mark).await,
+            failed => failed,
+        };
+        match outcome {
+            Ok(()) => self.feed = Some(feed),
+            Err(Setback::Passing(_)) if self.unwritten.is_none() => self.keep_received(feed),
+            Err(_) => return outcome,
+        }
+        self.write::<R>(site).await?;
+        outcome
+    }
+
+    async fn reach_present<R: Runtime>(
+        &mut self,
+        site: &impl ChangeSite,
+        feed: &mut Feed,
+        must_mark: bool,
+    ) -> Result<(), Setback> {
         let stored = (&self.state, self.leases.as_ref());
         let probe = Probe::take::<R>(site, &*feed.member, stored, self.patience).await?;
         if probe.revision < feed.revision {
@@ -137,18 +156,29 @@ impl Recorder {
         }
         while feed.revision < probe.revision {
             if feed.is_full() {
-                self.store_keys::<R>(site, &mut feed).await?;
+                self.store_keys::<R>(site, feed).await?;
             }
             let received = R::timeout(self.patience, feed.receive()).await;
             received.map_err(|_| "the watch sends no events".to_owned())??;
         }
         if probe.delay > DELAY_MAX || probe.is_outdated {
-            self.store_keys::<R>(site, &mut feed).await?;
+            self.store_keys::<R>(site, feed).await?;
         } else {
-            self.mark::<R>(&mut feed, probe, must_mark).await?;
+            self.mark::<R>(feed, probe, must_mark).await?;
         }
-        self.feed = Some(feed);
-        Ok(self.write::<R>(site).await?)
+        Ok(())
+    }
+
+    /// Keeps the events of a member that has failed. The cluster may be lost, or may compact them before the next watch.
+    fn keep_received(&mut self, mut feed: Feed) {
+        // Only a member could tell the TTL of a new lease.
+        let revision = feed.revision_before(|event| is_new(event.lease, self.leases.as_ref()));
+        let events = feed.take(revision);
+        // The failed step may have taken earlier events.
+        if events.first().is_some_and(|event| event.mod_revision == self.last.revision + 1) {
+            let name = FileName { revision, unchanged_until: None, ..self.last };
+            self.append(name, Changes { events, state: self.state.clone(), ..Changes::default() });
+        }
     }
 
     async fn open<R: Runtime>(&mut self, site: &impl ChangeSite) -> Result<Feed, Setback> {
@@ -225,7 +255,7 @@ impl Recorder {
 }
 
 /// Receives events until the next probe. An unread watch would fall behind, and a compaction could then cancel it.
-async fn listen<R: Runtime>(mut feed: Feed) -> Result<Feed, Setback> {
+async fn listen<R: Runtime>(mut feed: Feed) -> (Feed, Result<(), Setback>) {
     let filling = async {
         while !feed.is_full() {
             feed.receive().await?;
@@ -233,7 +263,11 @@ async fn listen<R: Runtime>(mut feed: Feed) -> Result<Feed, Setback> {
         Ok(())
     };
     let filled = R::timeout(PROBE_PAUSE, filling).await;
-    filled.unwrap_or(Ok(())).map(|()| feed)
+    (feed, filled.unwrap_or(Ok(())))
+}
+
+fn is_new(lease: i64, known: Option<&Leases>) -> bool {
+    lease != 0 && known.is_none_or(|known| !known.contains_key(&lease))
 }
 
 async fn add_used_leases<R: Runtime>(
@@ -242,8 +276,8 @@ async fn add_used_leases<R: Runtime>(
     known: Option<&Leases>,
     patience: Duration,
 ) -> Result<(), String> {
-    let is_new = |id: &i64| *id != 0 && known.is_none_or(|known| !known.contains_key(id));
-    let new = changes.events.iter().map(|event| event.lease).filter(is_new).collect();
+    let new =
+        changes.events.iter().map(|event| event.lease).filter(|id| is_new(*id, known)).collect();
     changes.used =
         read_leases::<R>(&*feed.member, new, patience).await?.iter().map(lease).collect();
     Ok(())

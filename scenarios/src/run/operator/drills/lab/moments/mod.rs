@@ -14,9 +14,10 @@ use futures_util::future::{AbortHandle, abortable};
 use sim::SimRuntime;
 
 use self::past::{Past, State};
-use super::{Experiment, Lab, compact, in_background, settings, wait};
+use super::{Experiment, Lab, compact, in_background, put, settings, wait};
 use crate::run::checks::change_site::SimulatedSite;
 use crate::run::operator::drills::requests::{download_snapshot, succeed};
+use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 use crate::workload::HASH_BYTES;
 
@@ -62,7 +63,22 @@ impl Trial {
             self.episode().await?;
             self.check()?;
         }
-        self.undo().await
+        self.undo().await?;
+        self.disaster().await
+    }
+
+    /// The job stores what it has received, although no member is left to answer its next probe.
+    async fn disaster(&mut self) -> Checked {
+        put(&self.client, "last but one", 0).await?;
+        self.remember(now()).await?;
+        self.await_present(LAG_MAX).await?;
+        let revision = put(&self.client, "last", 0).await?;
+        wait(200).await;
+        self.lab.members.all().for_each(|member| self.lab.members.cluster.kill(member));
+        let is_stored = || self.site.catalog().route(Moment::Revision(revision)).is_ok();
+        require(within(LAG_MAX, is_stored).await, || {
+            format!("revision {revision} is lost with the cluster")
+        })
     }
 
     fn start_job(&mut self) {
