@@ -20,6 +20,7 @@ use super::error::Error;
 use super::handle::Storage;
 use super::history::{Damage, RowCopy, Segment};
 use super::last_applied::LastApplied;
+use super::root::Format;
 use super::shared::Shared;
 
 const PAUSE: Duration = Duration::from_millis(200);
@@ -148,6 +149,10 @@ impl<R: Runtime> Shared<R> {
     }
 
     fn ask(&self, range: &Range<Revision>) -> Result<Vec<Answer>, Error> {
+        // Another member may run a release without this call. The next start copies the rows from the file of format 1.
+        if self.state().status.format == Format::Redb {
+            return Ok(Vec::new());
+        }
         let view = self.database()?.view();
         let known = self.registry.source.get().zip(view.last_applied.as_ref());
         Ok(known.map_or_else(Vec::new, |(source, last)| {

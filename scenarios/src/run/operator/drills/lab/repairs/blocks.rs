@@ -6,6 +6,7 @@ use detcd_api::etcdserverpb::*;
 use futures_util::TryStreamExt;
 use futures_util::future::try_join_all;
 
+use super::super::components::in_format_1;
 use super::super::{Lab, compact, defragment, filler, put, wait};
 use super::COMMIT_MS;
 use crate::run::operator::drills::requests::succeed;
@@ -33,7 +34,7 @@ impl Lab {
     /// Makes each member read its damage in one of the ways in which blocks are read.
     async fn read_damage(&mut self, revision: i64) -> Checked {
         let clients = try_join_all(self.members.all().map(|it| self.connect(it))).await?;
-        match self.dice.below(6) {
+        match self.dice.below(8) {
             0 => _ = try_join_all(self.members.all().map(|it| self.all_keys(it))).await?,
             1 => compact(&clients[0], revision).await?,
             2 => _ = try_join_all(clients.iter().map(defragment)).await?,
@@ -131,5 +132,25 @@ pub(super) async fn compacted_elsewhere(mut lab: Lab) -> Checked {
     }
     lab.repair();
     lab.await_replacement(3).await?;
+    lab.require_keys(&expected).await
+}
+
+/// Member 3 has not confirmed the new release. So member 2 asks nobody, and copies its own file of format 1 again.
+pub(super) async fn during_upgrade(mut lab: Lab) -> Checked {
+    put(&lab.ready().await?, "lost", VALUE_BYTES).await?;
+    lab.write_history().await?;
+    let (expected, cluster) = (lab.all_keys(1).await?, &lab.members.cluster);
+    cluster.kill(3);
+    cluster.kill(2);
+    lab.start_on(2, &in_format_1(&lab.files(2)).await?);
+    lab.await_service(2).await?;
+    lab.members.may_stop(2, Some(Duration::from_secs(60)));
+    lab.damage_value(2, "lost")?;
+    wait(SCRUB_MS).await;
+    require(!lab.members.is_up(2), || "member 2 runs on with a damaged block".to_owned())?;
+    cluster.restart(2);
+    lab.await_service(2).await?;
+    require(!lab.has_set_aside(2), || "member 2 rejoins without a quorum".to_owned())?;
+    lab.repair();
     lab.require_keys(&expected).await
 }

@@ -16,7 +16,7 @@ use crate::dice::Dice;
 use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 8] = [
+pub(super) const EXPERIMENTS: [Experiment; 9] = [
     Experiment {
         name: "damaged blocks",
         settings: |dice| repairing(3, dice, |_| {}),
@@ -31,6 +31,11 @@ pub(super) const EXPERIMENTS: [Experiment; 8] = [
         name: "rows that are gone",
         settings: |dice| repairing(3, dice, |_| {}),
         perform: |lab| blocks::compacted_elsewhere(lab).boxed(),
+    },
+    Experiment {
+        name: "damage during an upgrade",
+        settings: |dice| repairing(3, dice, |_| {}),
+        perform: |lab| blocks::during_upgrade(lab).boxed(),
     },
     Experiment {
         name: "interrupted rejoins",
