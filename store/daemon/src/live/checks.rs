@@ -54,9 +54,8 @@ pub(super) fn check_space(place: &DataDir) -> Result<(), String> {
 }
 
 pub(super) fn check_member(version: &str, member: &Checked) -> Result<(), String> {
-    let numbers: Vec<u32> = version.split(['.', '-']).map_while(|it| it.parse().ok()).collect();
     let advice = "stop etcd and start detcd with the same flags instead";
-    match numbers[..] {
+    match numbers(version)[..] {
         _ if !member.members.learners.is_empty() => {
             Err("a learner cannot take part in a live takeover: promote or remove it".to_owned())
         }
@@ -66,4 +65,13 @@ pub(super) fn check_member(version: &str, member: &Checked) -> Result<(), String
         [3, 5..=7, ..] => Ok(()),
         _ => Err(format!("a live takeover needs etcd 3.5 to 3.7, not {version}: {advice}")),
     }
+}
+
+/// These releases can commit their applied index before the changes of that entry (etcd issue 13766).
+pub(super) fn has_unreliable_snapshots(version: &str) -> bool {
+    matches!(numbers(version)[..], [3, 5, 0..3, ..])
+}
+
+fn numbers(version: &str) -> Vec<u32> {
+    version.split(['.', '-']).map_while(|it| it.parse().ok()).collect()
 }

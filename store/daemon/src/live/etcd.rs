@@ -67,6 +67,10 @@ impl<'a> RunningEtcd<'a> {
         Ok(Self { moving, place, config, gate, member, dialer, client, lock, reported })
     }
 
+    pub(super) fn has_unreliable_snapshots(&self) -> bool {
+        self.client.get().is_some_and(|client| checks::has_unreliable_snapshots(&client.version))
+    }
+
     async fn client(&self) -> Result<&Client, String> {
         let connect = || async {
             let client =

@@ -22,6 +22,8 @@ use crate::takeover::Folders;
 
 /// A read of etcd's database can mix two commits, and a compaction can remove the compared revision.
 const ATTEMPTS: usize = 3;
+/// By default, etcd commits its database twice in this time.
+const ATTEMPT_PAUSE: Duration = Duration::from_millis(200);
 /// This many keys of as many recent revisions are compared.
 const SAMPLE: usize = 200;
 /// etcd may be slow after it has sent a snapshot.
@@ -50,6 +52,7 @@ pub(super) async fn compare<R: Runtime>(
                 Err(error) => problem = error,
             }
         }
+        R::sleep(ATTEMPT_PAUSE).await;
     }
     Err(problem)
 }

@@ -23,6 +23,8 @@ use crate::node::Environment;
 const START_POLL: Duration = Duration::from_millis(10);
 /// The first pause between two campaigns. It grows, because a new campaign can cancel an election on slow disks.
 const CAMPAIGN_PAUSE: Duration = Duration::from_millis(30);
+/// The time for the winner of an election to announce itself. Until then, its voters still grant pre-votes.
+const RESULT_WAIT: Duration = Duration::from_millis(200);
 
 pub(super) fn spawn<R: Runtime>(
     tasks: &Tasks<R>,
@@ -47,13 +49,18 @@ pub(super) fn spawn<R: Runtime>(
     tasks.until_stop(notice_removal(replica.clone(), dialer.clone(), removed));
 }
 
-/// Gets a leader elected without waiting for the election timeout. A pre-vote cannot depose an existing leader.
+/// Gets a leader elected without waiting for the election timeout. A pre-vote cannot depose a known leader.
 pub(super) async fn campaign<R: Runtime>(raft: Raft<R>, replica: Replica<R>) {
-    let mut pause = CAMPAIGN_PAUSE;
+    let term = || raft.metrics().borrow_watched().current_term;
+    let (mut pause, mut known_term) = (CAMPAIGN_PAUSE, term());
     while replica.leader().is_none() && pause < replica.config().election_timeout() / 2 {
         let Ok(()) = raft.trigger().elect(true).await else { return };
         R::sleep(pause * (100 + (R::random_u64() % 100) as u32) / 100).await;
         pause += pause / 4;
+        while replica.leader().is_none() && known_term != term() {
+            known_term = term();
+            R::sleep(RESULT_WAIT).await;
+        }
     }
 }
 
