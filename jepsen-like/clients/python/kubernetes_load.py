@@ -1,12 +1,13 @@
 """Writes or watches ConfigMaps through kube-apiserver until it is killed. A burst ends by itself.
 
-Prints `RESOURCE_VERSION NAME VALUE` for each acknowledged write, or for each event.
+Prints `RESOURCE_VERSION NAME VALUE` for each acknowledged write, or for each event after `AFTER_REVISION`.
 
 Usage: kubernetes_load.py write|watch|burst
 """
 
 import http.client
 import json
+import os
 import secrets
 import ssl
 import sys
@@ -77,7 +78,7 @@ def burst() -> None:
 
 def watch() -> None:
     """Resumes after the last event, as an informer does. Fails where an informer would have to list again."""
-    version = "1"
+    version = os.environ.get("AFTER_REVISION", "1")
     while True:
         connection = connect(timeout=None)
         connection.request("GET", f"{CONFIG_MAPS}?watch=true&resourceVersion={version}")

@@ -79,6 +79,16 @@ With authentication, the command needs root's password. Until the first write, t
   has stored changes
   [1]
 
+The manual's command works even if it may not take etcd's sockets.
+
+  $ unset ETCDCTL_USER && start m1 $real --data-dir plain && disown && ready m1 && etcdctl put a b
+  OK
+  $ mkdir bin && ln -s "$(command -v etcd)" bin/detcd && line=$(grep setsid $SESSIONS/../../docs/start/move-live.md)
+  $ PATH=$PWD/bin:$PATH start shell strace -f --seccomp-bpf -e pidfd_getfd -e inject=pidfd_getfd:error=EPERM sh -c "$line"
+  $ says move "warning: cannot take over etcd's sockets" && says move 'is now the member' && ready move
+  $ etcdctl get a --print-value-only && kill $(pidof detcd) && wait ${pids[shell]}
+  b
+
 A single member of an early etcd 3.5 must not be killed.
 
   $ start m1 $RELEASES/etcd-3.5.1/etcd && ready m1 && etcdctl put a b && etcdctl defrag >/dev/null

@@ -9,10 +9,12 @@ This needs 17 GB of disk space.
   >   --peer-client-cert-auth --quota-backend-bytes 8000000000 --snapshot-count 500 --snapshot-catchup-entries 500
 
 ConfigMaps bypass the API server's cache, so the watcher gets every event from the members.
-The watcher starts first, because etcd applies no write while it searches a long history.
+Without that cache, watches resume at old revisions, and etcd applies no write while it searches a long history.
+So all watches begin after the filling.
 
-  $ apiserver --watch-cache-sizes 'configmaps#0' --etcd-compaction-interval 0
-  $ start watcher objects_into watched watch && fill 2000
+  $ fill 2000 && apiserver --watch-cache-sizes 'configmaps#0' --etcd-compaction-interval 0
+  $ export AFTER_REVISION=$(etcdctl --endpoints $(url 1) get none -w json | jq .header.revision)
+  $ start watcher objects_into watched watch
   $ controller_manager && managed_namespace load
   $ touch acknowledged && start writer objects_into acknowledged write
   $ note_times() { tail -n0 -f acknowledged | while read -r; do echo $EPOCHREALTIME; done; }
@@ -30,4 +32,4 @@ The controller manager still works, and renews its lease.
 
   $ renewal() { api /apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-controller-manager | jq .spec.renewTime; }
   $ renewed_since() { [[ $(renewal) > $1 ]]; }
-  $ managed_namespace later && eventually renewed_since "$(renewal)" && crash manager
+  $ PATIENCE=90 managed_namespace later && eventually renewed_since "$(renewal)" && crash manager
