@@ -5,7 +5,7 @@
 //! a method.
 
 mod body_size;
-mod codec;
+mod call;
 mod conversion;
 mod json;
 mod metadata;
@@ -26,11 +26,11 @@ use futures_util::stream::{self, BoxStream, StreamExt};
 use prost_reflect::DynamicMessage;
 use tokio::sync::Semaphore;
 use tonic::body::Body;
-use tonic::client::{Grpc, GrpcService};
+use tonic::client::GrpcService;
 use tonic::{Extensions, Status};
 
 use self::body_size::Share;
-use self::codec::Codec;
+use self::call::call;
 use self::conversion::convert;
 use self::methods::Method;
 use self::requests::Values;
@@ -76,13 +76,13 @@ impl Gateway {
             Ok(method) if method.is_stream() => {
                 self.open::<R>(method, request, share, member).await
             }
-            Ok(method) => Self::call::<R>(method, request, share, member).await,
+            Ok(method) => Self::unary::<R>(method, request, share, member).await,
             Err(status) => Err(status),
         };
         answered.unwrap_or_else(|status| responses::refusal(&status))
     }
 
-    async fn call<R: Runtime>(
+    async fn unary<R: Runtime>(
         method: &'static Method,
         request: Request<Body>,
         share: Share,
@@ -93,10 +93,9 @@ impl Gateway {
         let (mut extensions, account) = account_of(&head.extensions);
         let message = message::<R>(method, body, share, &account).await?;
         extensions.insert(InParts);
-        let request = tonic::Request::from_parts(metadata, extensions, message);
-        let mut client = client(member).await?;
-        let response =
-            client.server_streaming(request, method.path(), Codec::new(method.output())).await?;
+        let request =
+            tonic::Request::from_parts(metadata, extensions, stream::iter([message]).boxed());
+        let response = call(member, method, request).await?;
         responses::message::<R>(response, account).await
     }
 
@@ -122,9 +121,7 @@ impl Gateway {
             stream::iter([message::<R>(method, body, share, &account).await?]).boxed()
         };
         let request = tonic::Request::from_parts(metadata, extensions, messages);
-        let mut client = client(member).await?;
-        let codec = Codec::new(method.output());
-        let response = client.streaming(request, method.path(), codec).await?;
+        let response = call(member, method, request).await?;
         Ok(responses::lines::<R>(response, permit, account).await)
     }
 }
@@ -179,10 +176,4 @@ fn find(request: &Request<Body>) -> Result<&'static Method, Status> {
         return Err(Status::unimplemented("Method Not Allowed"));
     }
     Ok(method)
-}
-
-async fn client<C: GrpcService<Body>>(member: C) -> Result<Grpc<C>, Status> {
-    let mut client = Grpc::new(member).max_decoding_message_size(usize::MAX);
-    client.ready().await.map_err(|error| Status::from_error(error.into()))?;
-    Ok(client)
 }

@@ -2,7 +2,7 @@
 //!
 //! Any run of a protobuf message's fields is a valid message of the same type.
 
-use bytes::{Buf, BufMut, Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use http_body::Frame;
 use http_body_util::BodyExt;
 use prost::encoding::{DecodeContext, decode_key, skip_field};
@@ -10,10 +10,8 @@ use prost_reflect::DynamicMessage;
 use tonic::Status;
 use tonic::body::Body;
 
+use super::call::{PREFIX_BYTES, framed};
 use super::json;
-
-/// The compression flag and the length of a gRPC message.
-const PREFIX_BYTES: usize = 5;
 
 /// Marks a call whose response must be passed through [`split`].
 #[derive(Debug, Clone, Copy)]
@@ -50,12 +48,9 @@ impl Splitter {
         {
             complete = self.buffer.len() - rest.len();
         }
-        let mut message = Vec::with_capacity(PREFIX_BYTES + complete);
-        message.put_u8(0);
-        message.put_u32(complete as u32);
-        message.put(&self.buffer[..complete]);
+        let message = framed(&self.buffer[..complete]);
         self.buffer = self.buffer[complete..].into();
-        message.into()
+        message
     }
 }
 

@@ -4,7 +4,7 @@ use axum::http::{HeaderValue, Response, StatusCode, header};
 use bytes::Bytes;
 use detcd_budget::Account;
 use detcd_runtime::Runtime;
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use http_body::Frame;
 use http_body_util::StreamBody;
 use prost::Message;
@@ -12,30 +12,35 @@ use prost_reflect::DynamicMessage;
 use serde_json::json;
 use tokio::sync::OwnedSemaphorePermit;
 use tonic::body::Body;
-use tonic::{Code, Status, Streaming};
+use tonic::{Code, Status};
 
+use super::call::Messages;
 use super::conversion::convert;
 use super::parts::Joiner;
 use super::{json, metadata};
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
+/// A larger first part is sent at once. It would otherwise wait for the second part outside the memory budget.
+const WAITING_BYTES_MAX: usize = 16 << 10;
 
 /// Returns the response of a unary method, which arrives in [parts](super::parts).
 pub(super) async fn message<R: Runtime>(
-    response: tonic::Response<Streaming<DynamicMessage>>,
+    response: tonic::Response<Messages>,
     account: Account,
 ) -> Result<Response<Body>, Status> {
     let (metadata, mut parts, _) = response.into_parts();
     let first =
-        parts.message().await?.ok_or_else(|| Status::internal("the response has no message"))?;
-    let body = match parts.message().await? {
-        None => {
+        parts.try_next().await?.ok_or_else(|| Status::internal("the response has no message"))?;
+    let is_small = first.encoded_len() <= WAITING_BYTES_MAX;
+    let second = if is_small { parts.try_next().await? } else { None };
+    let body = match second {
+        None if is_small => {
             let text =
                 convert::<R, _>(first.encoded_len(), &account, move || json::write(&first)).await?;
             Body::new(http_body_util::Full::new(account.until_sent(text.into())))
         }
-        Some(second) => {
-            let parts = stream::iter([Ok(first), Ok(second)]).chain(parts);
+        second => {
+            let parts = stream::iter([first]).chain(stream::iter(second)).map(Ok).chain(parts);
             let start = Some((parts, Joiner::default(), account));
             Body::new(StreamBody::new(stream::try_unfold(start, |rest| async move {
                 let Some((mut parts, mut joiner, account)) = rest else { return Ok(None) };
@@ -74,7 +79,7 @@ pub(super) fn refusal(status: &Status) -> Response<Body> {
 ///
 /// The HTTP status depends on whether the stream begins with an error, so this waits for the first message.
 pub(super) async fn lines<R: Runtime>(
-    response: tonic::Response<Streaming<DynamicMessage>>,
+    response: tonic::Response<Messages>,
     permit: OwnedSemaphorePermit,
     account: Account,
 ) -> Response<Body> {

@@ -38,6 +38,8 @@ const READ_BUFFER_BYTES: usize = 4 << 10;
 /// Maximum size of a client's message. It must be small, because tungstenite buffers each whole message, and that
 /// buffer does not count against the gateway's memory budget.
 const REQUEST_BYTES_MAX: usize = 64 << 10;
+/// tungstenite also keeps a buffer for the largest frame that it has sent.
+const FRAME_BYTES_MAX: usize = 16 << 10;
 
 type Socket = WebSocketStream<TokioIo<Upgraded>>;
 /// Answers an ordinary gateway request.
@@ -132,14 +134,22 @@ async fn receive(
     Ok(())
 }
 
-/// Sends each frame of the response body as one web socket message. Each frame holds exactly one line.
 async fn send(body: Body, sink: &mut SplitSink<Socket, Message>) -> Option<()> {
     let (mut parts, mut kind) = (body.into_data_stream().peekable(), Data::Text);
-    while let Some(Ok(part)) = parts.next().await {
+    while let Some(Ok(mut part)) = parts.next().await {
         // Each message of a stream is a line. Any other response is one message, which may come in parts.
-        let line = part.strip_suffix(b"\n").map(|line| part.slice_ref(line));
-        let is_last = line.is_some() || Pin::new(&mut parts).peek().await.is_none();
-        let frame = SocketFrame::message(line.unwrap_or(part), OpCode::Data(kind), is_last);
+        let is_line = part.ends_with(b"\n");
+        part.truncate(part.len() - usize::from(is_line));
+        while part.len() > FRAME_BYTES_MAX {
+            let frame =
+                SocketFrame::message(part.split_to(FRAME_BYTES_MAX), OpCode::Data(kind), false);
+            sink.send(Message::Frame(frame)).await.ok()?;
+            kind = Data::Continue;
+        }
+        // This frees the part's charge, for which the producer of the next part may be waiting.
+        part = Bytes::copy_from_slice(&part);
+        let is_last = is_line || Pin::new(&mut parts).peek().await.is_none();
+        let frame = SocketFrame::message(part, OpCode::Data(kind), is_last);
         sink.send(Message::Frame(frame)).await.ok()?;
         kind = if is_last { Data::Text } else { Data::Continue };
     }
