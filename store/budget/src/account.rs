@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::{Either, select};
+use futures_util::future::{Either, FutureExt as _, select};
 use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
 
 use crate::pool::{Charge, DRAINED_BYTES, Exhausted, Pool, Share};
@@ -55,7 +55,7 @@ struct Connection {
 
 impl fmt::Debug for Account {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Account").field(&self.0.as_ref().map(|it| &it.party().name)).finish()
+        f.debug_tuple("Account").field(&self.name()).finish()
     }
 }
 
@@ -82,6 +82,11 @@ impl Account {
         if let Some(open) = &mut self.0 {
             open.user = Some(open.connection.budget.user(name));
         }
+    }
+
+    /// The user or the address; empty for the member's own work.
+    pub fn name(&self) -> &str {
+        self.0.as_ref().map_or("", |it| &it.party().name)
     }
 
     pub fn is_unlimited(&self) -> bool {
@@ -190,17 +195,26 @@ impl Account {
     pub async fn write_turn(&self, bytes: usize, patience: Duration) -> Option<Turn> {
         let Some(open) = &self.0 else { return Some(Turn::default()) };
         let (budget, size) = (&open.connection.budget, WRITE_OVERHEAD_BYTES + bytes);
-        let write = budget.floods.begin(open.party(), size);
-        let waiting = match budget.writes.enter(&open.party().write_clock, write.weight, size) {
-            Ok(turn) => return Some(turn.of(write)),
-            Err(ticket) => Box::pin(open.wait(ticket, Reason::Writes)),
+        let (party, write) = (open.party(), budget.floods.begin(open.party(), size));
+        let enter = || budget.writes.enter(&party.write_clock, size, size);
+        let waiting = match (!write.is_restrained).then(enter) {
+            Some(Ok(turn)) => return Some(turn.of(write, None)),
+            Some(Err(ticket)) => {
+                open.wait(ticket, Reason::Writes).map(|it| it.of(write, None)).boxed()
+            }
+            None => Box::pin(async {
+                let first = open
+                    .wait_to_write(budget.floods.turns.enter(&party.flood_clock, size, size))
+                    .await;
+                open.wait_to_write(enter()).await.of(write, Some(first))
+            }),
         };
         let _waiting = open.connection.backlog.charge(size);
         if self.has_backlog() {
             open.report(Reason::Writes);
         }
         match select(waiting, (budget.sleep)(patience)).await {
-            Either::Left((turn, _)) => Some(turn.of(write)),
+            Either::Left((turn, _)) => Some(turn),
             Either::Right(_) => None,
         }
     }
@@ -272,6 +286,13 @@ impl Open {
             self.report(reason);
         }
         turn
+    }
+
+    async fn wait_to_write(&self, entered: Result<Turn, Ticket<'_>>) -> Turn {
+        match entered {
+            Ok(turn) => turn,
+            Err(ticket) => self.wait(ticket, Reason::Writes).await,
+        }
     }
 
     async fn room(&self, has_room: fn(&Share) -> bool) {

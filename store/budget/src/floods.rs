@@ -1,60 +1,68 @@
 //! Trades the throughput of a flood of writes for the latency of other writers, but only while there are any.
 //!
-//! A write passes the queue for turns, but not the writes in flight. So a restrained flood gets fewer of those.
+//! A write passes the queue for turns, but not the writes in flight. So restrained floods get fewer of those.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 
-use crate::turns::Party;
+use crate::turns::{Party, Turns};
 
 /// A party floods if its unfinished writes exceed this size.
 const FLOOD_BYTES: usize = 512 << 10;
-/// A restrained write counts this many times towards the writes in flight.
-const FACTOR: usize = 6;
+/// The size of the restrained writes in flight.
+const RESTRAINED_BYTES: usize = 1 << 20;
 /// A restraint ends after this much flooding, which takes about ten seconds at full speed.
-const RESTRAINT_BYTES: usize = 1 << 30;
+const RESTRAINT_LENGTH_BYTES: usize = 1 << 30;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Floods {
-    /// Each unfinished write of a flood holds a clone.
-    flooding: Arc<()>,
+    /// A restrained write takes one of these turns before its ordinary turn.
+    pub(crate) turns: Arc<Turns>,
+    /// The number of unfinished writes that belong to floods.
+    writes: AtomicUsize,
     restraint_bytes: AtomicUsize,
 }
 
 /// A write that waits for its turn or is in flight.
 #[derive(Debug)]
 pub(crate) struct Unfinished {
-    /// The write's part of the writes in flight.
-    pub(crate) weight: usize,
+    pub(crate) is_restrained: bool,
     party: Arc<Party>,
     size: usize,
-    flooding: Option<Arc<()>>,
+    /// Set if the write belongs to a flood.
+    floods: Option<Arc<Floods>>,
 }
 
 impl Floods {
-    pub(crate) fn begin(&self, party: &Arc<Party>, size: usize) -> Unfinished {
-        let earlier = party.unfinished_bytes.fetch_add(size, Relaxed);
-        if earlier == 0 && Arc::strong_count(&self.flooding) > 1 {
-            self.restraint_bytes.store(RESTRAINT_BYTES, Relaxed);
+    pub(crate) fn new() -> Arc<Self> {
+        let turns = Turns::new(RESTRAINED_BYTES);
+        Arc::new(Self { turns, writes: 0.into(), restraint_bytes: 0.into() })
+    }
+
+    pub(crate) fn begin(self: &Arc<Self>, party: &Arc<Party>, size: usize) -> Unfinished {
+        let is_flood = party.unfinished_bytes.fetch_add(size, Relaxed) > FLOOD_BYTES;
+        if is_flood {
+            party.flood_writes.fetch_add(1, SeqCst);
+            self.writes.fetch_add(1, SeqCst);
+        } else if party.flood_writes.load(SeqCst) == 0 && self.writes.load(SeqCst) > 0 {
+            self.restraint_bytes.store(RESTRAINT_LENGTH_BYTES, Relaxed);
         }
-        let is_flood = earlier > FLOOD_BYTES;
         let spend = |left: usize| left.checked_sub(size);
         let is_restrained =
             is_flood && self.restraint_bytes.fetch_update(Relaxed, Relaxed, spend).is_ok();
-        Unfinished {
-            weight: if is_restrained { FACTOR * size } else { size },
-            party: Arc::clone(party),
-            size,
-            flooding: is_flood.then(|| Arc::clone(&self.flooding)),
-        }
+        let floods = is_flood.then(|| Arc::clone(self));
+        Unfinished { is_restrained, party: Arc::clone(party), size, floods }
     }
 }
 
 impl Drop for Unfinished {
     fn drop(&mut self) {
-        // This comes first, or the party's next write could take the end of its own flood for another party's.
-        self.flooding = None;
+        if let Some(floods) = &self.floods {
+            // In the other order, a party could take the end of its own flood for another party's.
+            floods.writes.fetch_sub(1, SeqCst);
+            self.party.flood_writes.fetch_sub(1, SeqCst);
+        }
         self.party.unfinished_bytes.fetch_sub(self.size, Relaxed);
     }
 }
@@ -67,14 +75,14 @@ mod tests {
 
     #[test]
     fn a_flood_is_restrained_only_for_a_while_after_it_meets_another_writer() {
-        let (floods, [careless, polite]) = (Floods::default(), ["a", "b"].map(Party::new));
-        drop(floods.begin(&polite, 1));
+        let (floods, [careless, polite]) = (Floods::new(), ["a", "b"].map(Party::new));
+        let _overlapping = floods.begin(&polite, 1);
         let burst = || [(); 3].map(|()| floods.begin(&careless, MIB));
         drop(burst());
         let alone = burst();
-        assert!(alone.iter().all(|write| write.weight == MIB));
-        assert_eq!(floods.begin(&polite, 1).weight, 1);
-        let restrained = (0..2000).take_while(|_| floods.begin(&careless, MIB).weight == 6 * MIB);
+        assert!(alone.iter().all(|write| !write.is_restrained));
+        assert!(!floods.begin(&polite, 1).is_restrained);
+        let restrained = (0..2000).take_while(|_| floods.begin(&careless, MIB).is_restrained);
         assert_eq!(restrained.count(), 1024);
     }
 }

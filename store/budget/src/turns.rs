@@ -17,12 +17,14 @@ const HEAD_START: u64 = 1 << 20;
 const NAME_CHARS_MAX: usize = 100;
 
 /// A user, or a connection without one.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Party {
     pub(crate) name: Arc<str>,
     pub(crate) write_clock: AtomicU64,
     pub(crate) read_clock: AtomicU64,
+    pub(crate) flood_clock: AtomicU64,
     pub(crate) unfinished_bytes: AtomicUsize,
+    pub(crate) flood_writes: AtomicUsize,
 }
 
 impl Party {
@@ -31,12 +33,7 @@ impl Party {
         let plain =
             |it: char| if it.is_alphanumeric() || " .:@/_-[]".contains(it) { it } else { '?' };
         let name: String = name.chars().take(NAME_CHARS_MAX).map(plain).collect();
-        Arc::new(Self {
-            name: name.into(),
-            write_clock: 0.into(),
-            read_clock: 0.into(),
-            unfinished_bytes: 0.into(),
-        })
+        Arc::new(Self { name: name.into(), ..Self::default() })
     }
 }
 
@@ -62,13 +59,13 @@ struct State {
 /// Lets waiting work run when it is dropped. The default belongs to no queue.
 #[derive(Debug, Default)]
 pub struct Turn {
-    _write: Option<Unfinished>,
+    _write: Option<(Unfinished, Option<Box<Turn>>)>,
     _running: Option<Running>,
 }
 
 impl Turn {
-    pub(crate) fn of(self, write: Unfinished) -> Self {
-        Self { _write: Some(write), ..self }
+    pub(crate) fn of(self, write: Unfinished, of_floods: Option<Self>) -> Self {
+        Self { _write: Some((write, of_floods.map(Box::new))), ..self }
     }
 }
 

@@ -225,7 +225,10 @@ async fn given_up<R: Runtime>(place: &Place, options: &ServerOptions, account: &
     };
     let stalled = async {
         account.stalled().await;
-        tracing::warn!(?account, "closing a connection that holds memory and reads nothing");
+        tracing::warn!(
+            client = account.name(),
+            "closing a connection that holds memory and reads nothing"
+        );
     };
     R::select2(unused, stalled).await;
 }

@@ -8,17 +8,23 @@ use detcd_api::etcdserverpb::*;
 use detcd_node::grpc::Channel;
 use futures_util::FutureExt;
 use futures_util::future::{select, try_join_all};
-use sim::ClusterConfig;
+use http_body_util::BodyExt;
+use openraft_rt::AsyncRuntime;
+use sim::{ClusterConfig, SimRuntime};
 use tonic::Code;
+use tonic::body::Body;
+use tower_service::Service;
 
 use super::{Experiment, Lab, REACTION, client_limits, compact, filler, put, settings, wait};
 use crate::dice::Dice;
+use crate::run::operator::drills::leases::{grant, renew};
+use crate::run::operator::drills::login::{Login, ROOT, enable_auth};
 use crate::run::operator::drills::monitoring::Metrics;
-use crate::run::operator::drills::requests::{answer, succeed};
+use crate::run::operator::drills::requests::{accepted, answer, succeed};
 use crate::run::operator::drills::watches::Conversation;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 6] = [
+pub(super) const EXPERIMENTS: [Experiment; 8] = [
     Experiment {
         name: "unpaged reads",
         settings: small_budget,
@@ -28,6 +34,11 @@ pub(super) const EXPERIMENTS: [Experiment; 6] = [
         name: "unread watches",
         settings: small_budget,
         perform: |lab| unread_watches(lab).boxed(),
+    },
+    Experiment {
+        name: "idle JSON watches",
+        settings: small_budget,
+        perform: |lab| idle_json_watches(lab).boxed(),
     },
     Experiment {
         name: "a flood of writes",
@@ -43,6 +54,11 @@ pub(super) const EXPERIMENTS: [Experiment; 6] = [
         name: "a lasting flood of writes",
         settings: |_| settings(1, |_| {}),
         perform: |lab| lasting_flood(lab).boxed(),
+    },
+    Experiment {
+        name: "urgent calls",
+        settings: |dice| settings(3, |it| *it = small_budget(dice).member),
+        perform: |lab| urgent_calls(lab).boxed(),
     },
     client_limits::EXPERIMENT,
 ];
@@ -198,6 +214,33 @@ async fn unread_watches(mut lab: Lab) -> Checked {
     lab.expect_free_budget().await
 }
 
+/// A stream keeps no buffer for a message that it has sent.
+async fn idle_json_watches(lab: Lab) -> Checked {
+    const VALUE_BYTES: usize = 256 << 10;
+    const WATCH: &str = r#"{"create_request": {"key": "YQ==", "start_revision": 1}}"#;
+    put(&lab.ready().await?, "a", VALUE_BYTES).await?;
+    let (channel, mut streams) = (lab.channel(1).await?, Vec::new());
+    let watch = || async {
+        let request =
+            http::Request::post("http://member/v3/watch").body(Body::new(WATCH.to_owned()));
+        let (mut body, mut bytes) =
+            (channel.clone().call(request.ok()?).await.ok()?.into_body(), 0);
+        while bytes < VALUE_BYTES * 4 / 3 {
+            bytes += body.frame().await?.ok()?.data_ref()?.len();
+        }
+        Some(body)
+    };
+    lab.within_budget(async {
+        for _ in 0..BUDGET_BYTES / VALUE_BYTES {
+            let stream = SimRuntime::timeout(REACTION, watch()).await.ok().flatten();
+            require(stream.is_some(), || "a JSON watch lacks its event".to_owned())?;
+            streams.push(stream);
+        }
+        Ok(())
+    })
+    .await
+}
+
 /// The polite write waits for the writes in flight, but not for the flood's queue.
 async fn flood_of_writes(lab: Lab) -> Checked {
     const WRITES: usize = 4500;
@@ -214,36 +257,87 @@ async fn flood_of_writes(lab: Lab) -> Checked {
     let flood = try_join_all((0..WRITES).map(|at| put(&careless[at % 2], "flood", 0)));
     let ahead = tokio::try_join!(biased; flood, late)?.1 - first;
     require(ahead <= AHEAD_MAX, || format!("a polite write waits for {ahead} writes of a flood"))?;
-    // The flood needs four rounds of turns, with a few syncs each.
+    // The flood needs up to 14 rounds of restrained turns, with two syncs each.
     let took = lab.now() - begin;
-    require(took < 16 * sync, || format!("a flood takes {took:?}"))?;
+    require(took < 28 * sync, || format!("a flood takes {took:?}"))?;
     lab.expect_free_budget().await
 }
 
-/// A flood that has met a polite client keeps few writes in flight.
+/// A user's flood runs at full speed until it meets another user. No single connection of it counts as a flood.
 async fn lasting_flood(lab: Lab) -> Checked {
-    const VALUE_BYTES: usize = 64 << 10;
     const LANES: usize = 48;
-    let (polite, careless) = (lab.ready().await?, lab.connect(1).await?);
-    lab.stall(1, "wal", Duration::from_millis(200), REACTION);
-    let lane = async |_| {
-        for _ in 0..4 {
-            put(&careless, "flood", VALUE_BYTES).await?;
+    let (polite, sync) = (lab.ready().await?, Duration::from_millis(200));
+    let careless = try_join_all((0..LANES / 4).map(|_| lab.connect(1))).await?;
+    let root = enable_auth(&polite, lab.channel(1).await?).await?;
+    let ann = second_user(&polite, &root).await?;
+    let write = |client: &Client<Channel>, user: &Login, bytes| {
+        let (mut kv, request) = (client.kv(), user.sign(PutRequest::new("key", vec![0; bytes])));
+        async move { Ok(succeed("a put", kv.put(request)).await?.header.unwrap_or_default().revision) }
+    };
+    let lane = async |lane: usize, writes| -> Checked {
+        for _ in 0..writes {
+            write(&careless[lane / 4], &root, 64 << 10).await?;
         }
         Ok(())
     };
+    lab.stall(1, "wal", sync, REACTION);
+    let begin = lab.now();
+    try_join_all((0..LANES).map(|it| lane(it, 2))).await?;
+    let took = lab.now() - begin;
+    require(took < 5 * sync, || format!("a flood alone takes {took:?}"))?;
     let polite_writes = async {
         wait(150).await;
-        put(&polite, "polite", 0).await?;
-        let second = put(&polite, "polite", 0).await?;
-        let third = put(&polite, "polite", 0).await?;
-        let between = third - second - 1;
-        require(between < LANES as i64 * 2 / 3, || {
+        write(&polite, &ann, 0).await?;
+        let second = write(&polite, &ann, 0).await?;
+        let between = write(&polite, &ann, 0).await? - second - 1;
+        require(between < LANES as i64 * 3 / 4, || {
             format!("a flood gets {between} writes between two polite ones")
         })
     };
-    tokio::try_join!(biased; try_join_all((0..LANES).map(lane)), polite_writes)?;
+    tokio::try_join!(biased; try_join_all((0..LANES).map(|it| lane(it, 3))), polite_writes)?;
     lab.expect_free_budget().await
+}
+
+async fn second_user(client: &Client<Channel>, root: &Login) -> Checked<Login> {
+    let (mut auth, name) = (client.auth(), "ann");
+    succeed("a new user", auth.user_add(root.sign(AuthUserAddRequest::new(name, name)))).await?;
+    let role = AuthUserGrantRoleRequest { user: name.into(), role: ROOT.into() };
+    succeed("a grant", auth.user_grant_role(root.sign(role))).await?;
+    let login = AuthenticateRequest { name: name.into(), password: name.into() };
+    let token = succeed("a login", auth.authenticate(login)).await?.token;
+    Ok(Login { channel: root.channel.clone(), token })
+}
+
+/// Renewals, health checks and Raft's messages pass when careless clients have used up their memory.
+async fn urgent_calls(mut lab: Lab) -> Checked {
+    let polite = lab.ready().await?;
+    lab.fill(&polite).await?;
+    let (member, term) = (lab.any_member(), lab.status_of(1).await?.raft_term);
+    let clients = [lab.connect_with_window(member, 1 << 10).await?, lab.connect(member).await?];
+    let mut streams = Vec::new();
+    for _ in 0..30 {
+        let stream = Conversation::open(&clients[0], None).await?;
+        stream.send(WatchCreateRequest { start_revision: 1, ..WatchCreateRequest::all() });
+        streams.push(stream);
+    }
+    while let Ok(stream) = Conversation::open(&clients[1], None).await {
+        require(streams.len() < 200, || "a member refuses no call".to_owned())?;
+        streams.push(stream);
+    }
+    let (lease, ttl) = grant(&polite, Duration::from_secs(1)).await?;
+    let (end, neighbour) = (lab.now() + 3 * ttl, lab.connect(member).await?);
+    while lab.now() < end {
+        let is_alive = accepted("a renewal", renew(&clients[1], lease).await)?;
+        let status =
+            succeed("the status", clients[1].maintenance().status(StatusRequest {})).await?;
+        require(is_alive && status.raft_term == term, || {
+            "a careless client ends a lease or a term".to_owned()
+        })?;
+        lab.get(member, "/health").await?;
+        put(&neighbour, "polite", 0).await?;
+        wait(300).await;
+    }
+    Ok(())
 }
 
 /// A client that cancels its writes gets no more of them into the log than one that waits.
