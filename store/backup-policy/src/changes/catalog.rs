@@ -113,6 +113,15 @@ impl Catalog {
         (1..chains.len()).find(|place| !is_linked(*place)).map(|place| &chains[place].backup)
     }
 
+    /// The backups that hold the moments from `oldest` on. An older chain can outlast a newer one, if a restarted job
+    /// continues it while the newer one's first mark is still on its way.
+    pub(super) fn needed_since(&self, oldest: Time) -> Vec<Backup> {
+        let times = self.0.iter().flat_map(Chain::marks).map(|mark| mark.time);
+        let first = times.filter(|time| *time <= oldest).max().unwrap_or(oldest);
+        let needed = self.0.iter().filter(|chain| chain.marks().any(|mark| mark.time >= first));
+        needed.map(|chain| chain.backup.clone()).collect()
+    }
+
     fn route_to_revision(&self, revision: i64) -> Result<Route, String> {
         let has_it = |chain: &&Chain| chain.revisions().is_some_and(|it| it.contains(&revision));
         let holders: Vec<&Chain> = self.0.iter().filter(has_it).collect();
@@ -168,6 +177,14 @@ impl Catalog {
             .any(|it| it.revision > revision && it.time > time)
         {
             return Err(format!("a clock was wrong around {}, so give a time", chain.backup));
+        }
+        // `rewinds` cannot see a restore to a revision after the last mark, because the later files have no dates.
+        let is_behind =
+            |it: &&Chain| !it.continues(chain) && it.marks().any(|mark| mark.time > time);
+        if let Some(Chain { backup, .. }) = later.iter().find(is_behind) {
+            return Err(format!(
+                "the cluster's revision went back before {backup}, so give a time"
+            ));
         }
         match later.iter().rfind(|it| it.files.is_empty() && Time::from(it.backup.time) >= time) {
             Some(newer) => Err(format!("{} is newer than the stored changes", newer.backup)),
@@ -282,6 +299,21 @@ mod tests {
             assert_eq!(catalog.break_after(&route), Some(&catalog.0[2].backup), "{revision}");
             assert_eq!(catalog.break_after(&catalog.route(Moment::Revision(55)).unwrap()), None);
         }
+    }
+
+    #[test]
+    fn an_abandoned_end_without_a_mark_is_not_the_latest() {
+        let lost = chain(&[(1, 5, 0), (2, 6, 1), (2, 9, 0)]);
+        let catalog = Catalog(vec![lost, chain(&[(30, 6, 0), (31, 7, 30)])]);
+        assert!(catalog.route(Moment::Latest).unwrap_err().contains("went back"));
+    }
+
+    #[test]
+    fn retention_keeps_a_chain_that_has_outlasted_its_successor() {
+        let long = chain(&[(1, 5, 0), (2, 6, 1), (9, 8, 8), (20, 9, 19)]);
+        let catalog = Catalog(vec![long.clone(), chain(&[(3, 6, 0), (4, 7, 3)])]);
+        assert_eq!(catalog.needed_since(Time(5_000)).len(), 2);
+        assert_eq!(catalog.needed_since(Time(10_000)), [long.backup]);
     }
 
     #[test]

@@ -12,7 +12,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Either, select};
 
 use super::recorder::{Progress, Recorder};
-use super::{Chain, ChangeSite, FileName, Time};
+use super::{Catalog, Chain, ChangeSite, FileName, Time};
 use crate::backup::now;
 use crate::job::{RETRY_PAUSE, period_end};
 use crate::{Backup, Job};
@@ -248,28 +248,13 @@ impl<R: Runtime, S: ChangeSite> Shift<'_, R, S> {
     }
 
     /// The oldest moments that must stay are in the chains of expired snapshots.
-    async fn still_needed(&self, mut expired: &[Backup]) -> Result<Vec<Backup>, String> {
+    async fn still_needed(&self, expired: &[Backup]) -> Result<Vec<Backup>, String> {
         let oldest = Time::from(now::<R>() - self.job.retention.keep_for.unwrap_or_default());
-        let mut needed = Vec::new();
-        while let Some(chain) = self.newest_chain(expired).await? {
-            needed.push(chain.backup.clone());
-            if chain.marks().any(|mark| mark.time <= oldest) {
-                break;
-            }
-            expired = &expired[..expired.partition_point(|backup| *backup < chain.backup)];
+        let mut chains = Vec::new();
+        for backup in expired {
+            chains.push(Chain::new(backup.clone(), self.site.list_changes(backup).await?));
         }
-        Ok(needed)
-    }
-
-    /// The last chain that has taken over from its predecessor.
-    async fn newest_chain(&self, backups: &[Backup]) -> Result<Option<Chain>, String> {
-        for backup in backups.iter().rev() {
-            let chain = Chain::new(backup.clone(), self.site.list_changes(backup).await?);
-            if chain.marks().next().is_some() {
-                return Ok(Some(chain));
-            }
-        }
-        Ok(None)
+        Ok(Catalog(chains).needed_since(oldest))
     }
 
     /// The job's backups, oldest first, without those from a clock that was set ahead.

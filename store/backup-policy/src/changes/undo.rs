@@ -14,7 +14,7 @@ use detcd_runtime::Runtime;
 use prost::Message as _;
 
 use super::Replay;
-use super::connection::{Connection, text, within};
+use super::connection::{Call, Connection, text, within};
 use super::feed::confirms;
 use super::file::Witness;
 use super::probe::read_leases;
@@ -25,6 +25,7 @@ const BATCH_BYTES: usize = 128 << 20;
 /// A transaction of this size fits a member's default limits.
 const TXN_KEYS: usize = 128;
 const TXN_BYTES: usize = 1 << 20;
+const RATE_PAUSES_MAX: usize = 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Remedy {
@@ -51,6 +52,8 @@ struct Step {
     seen: i64,
     /// Whether the key had a lease in the comparison.
     is_leased: bool,
+    /// The size of the value in the comparison.
+    seen_bytes: usize,
 }
 
 /// The differences between a moment and the present. Holds their keys, but not their values.
@@ -74,7 +77,8 @@ impl Undo {
         let is_recognised = recognise::<R>(member, moment, &witness, limit).await?;
         let (mut request, mut steps) = (RangeRequest { limit: PAGE_KEYS, ..range }, Vec::new());
         loop {
-            let page = within::<R, _>(limit, member.range(request.clone())).await.map_err(text)?;
+            let page =
+                paced::<R, _>(limit, || member.range(request.clone())).await.map_err(text)?;
             if request.revision == 0 {
                 request.revision = page.header.unwrap_or_default().revision;
             }
@@ -100,6 +104,7 @@ impl Undo {
                         past,
                         seen: now.mod_revision,
                         is_leased: now.lease != 0,
+                        seen_bytes: now.value.len(),
                     });
                 }
             }
@@ -111,18 +116,25 @@ impl Undo {
             past: Some(past),
             seen: 0,
             is_leased: false,
+            seen_bytes: 0,
         }));
         steps.sort_by(|one, other| one.key.cmp(&other.key));
         let leases = steps.iter().filter_map(Step::lease).collect();
         let alive = read_leases::<R>(member, leases, limit).await?;
-        let (steps, skipped) =
+        let (mut steps, skipped): (Vec<_>, _) =
             steps.into_iter().partition(|it| it.lease().is_none_or(|id| alive.contains_key(&id)));
+        // In this order, a limited prefix never holds more than before or after the undo.
+        steps.sort_by_key(|it| {
+            it.past.as_ref().map(|past| it.seen == 0 || past.bytes > it.seen_bytes)
+        });
         Ok(Self { steps, skipped, is_recognised })
     }
 
     /// The flag marks a change to a key of a live lease, which may take or revive a client's lock.
     pub fn remedies(&self) -> impl Iterator<Item = (Remedy, &[u8], bool)> {
-        let steps = self.steps.iter().map(|step| {
+        let mut steps = Vec::from_iter(&self.steps);
+        steps.sort_by_key(|step| &step.key);
+        let steps = steps.into_iter().map(|step| {
             let remedy = match (&step.past, step.seen) {
                 (None, _) => Remedy::Delete,
                 (Some(_), 0) => Remedy::Create,
@@ -157,7 +169,7 @@ impl Undo {
             let values = values(replay, batch).map_err(|problem| stopped(done, &problem))?;
             while !batch.is_empty() {
                 let steps = first_steps(batch, keys_max, TXN_BYTES);
-                match within::<R, _>(limit, member.txn(transaction(steps, &values))).await {
+                match paced::<R, _>(limit, || member.txn(transaction(steps, &values))).await {
                     Ok(answer) if answer.succeeded => {
                         (done, batch) = (done + steps.len(), &batch[steps.len()..]);
                     }
@@ -206,10 +218,30 @@ async fn recognise<R: Runtime>(
     }
 }
 
+/// Repeats a call that a limit on the rate has refused.
+async fn paced<R: Runtime, T>(
+    limit: Duration,
+    call: impl Fn() -> Call<T>,
+) -> Result<T, tonic::Status> {
+    for _ in 0..RATE_PAUSES_MAX {
+        match within::<R, _>(limit, call()).await {
+            Err(status) if is_too_fast(&status) => {}
+            answer => return answer,
+        }
+        R::sleep(Duration::from_secs(1)).await;
+    }
+    within::<R, _>(limit, call()).await
+}
+
+fn is_too_fast(status: &tonic::Status) -> bool {
+    status.code() == tonic::Code::ResourceExhausted
+        && status.message().contains("requests per second")
+}
+
 fn is_too_large(status: &tonic::Status) -> bool {
     match Error::from_status(status) {
         Some(error) => matches!(error, Error::TooManyOps | Error::RequestTooLarge),
-        None => status.code() == tonic::Code::ResourceExhausted,
+        None => status.code() == tonic::Code::ResourceExhausted && !is_too_fast(status),
     }
 }
 
