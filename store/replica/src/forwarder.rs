@@ -4,6 +4,8 @@
 //! [`LeaderError::LeadershipLost`] means that it may have been executed.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use detcd_api::peer::peer_client::PeerClient;
@@ -77,6 +79,7 @@ impl<R: Runtime> Forwarder<R> {
         leader: u64,
         command: &Command,
         proposal: &Proposal,
+        is_abandoned: Option<&AtomicBool>,
     ) -> Result<Reply, LeaderError> {
         let request = peer::ForwardRequest {
             id: 0,
@@ -88,7 +91,7 @@ impl<R: Runtime> Forwarder<R> {
         let stream = suits_stream(command, request.command.len()).then_some(&self.stream);
         let reply = match stream.and_then(|stream| stream.try_send(&request)) {
             Some(sent) => sent.reply().await.ok_or(LeaderError::LeadershipLost)?,
-            None => Box::pin(self.forward_alone(request)).await?,
+            None => Box::pin(self.forward_alone(request, is_abandoned)).await?,
         };
         match reply.result {
             Some(forward_reply::Result::Outcome(outcome)) => {
@@ -104,8 +107,16 @@ impl<R: Runtime> Forwarder<R> {
     async fn forward_alone(
         &self,
         request: peer::ForwardRequest,
+        is_abandoned: Option<&AtomicBool>,
     ) -> Result<peer::ForwardReply, LeaderError> {
-        let mut client = self.leader_client(request.recipient, Purpose::Forward).await?;
+        let connecting = self.leader_client(request.recipient, Purpose::Forward);
+        let mut client =
+            match R::select2(connecting, self.leadership.until_replaced(request.recipient)).await {
+                Select2::First(client) if is_abandoned.is_none_or(|it| !it.load(Relaxed)) => {
+                    client?
+                }
+                _ => return Err(LeaderError::NotLeader),
+            };
         received(client.forward(request).await)
     }
 

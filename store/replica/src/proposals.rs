@@ -56,7 +56,9 @@ impl<R: Runtime> Proposals<R> {
                     lineage::wait_before_names(command, &self.leadership, &self.state).await;
                     self.local.propose(proposal.clone()).await
                 }
-                Leader::Other(leader) => self.forwarder.forward(leader, command, proposal).await,
+                Leader::Other(leader) => {
+                    self.forwarder.forward(leader, command, proposal, is_abandoned).await
+                }
             }
         });
         let reply = proposing.await?;
