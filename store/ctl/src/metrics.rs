@@ -51,7 +51,8 @@ impl Metrics {
         let describe = |(labels, _): &(&str, f64)| {
             Some(format!("{} ({})", label(labels, "client")?, label(labels, "reason")?))
         };
-        let named: Vec<_> = all.iter().filter_map(describe).take(3).collect();
+        let mut named: Vec<_> = all.iter().filter_map(describe).take(3).collect();
+        named.extend((all.len() > 3).then(|| format!("and {} more", all.len() - 3)));
         (!named.is_empty()).then(|| readable::text(named.join(", ").as_bytes()))
     }
 

@@ -347,7 +347,7 @@ fn is_lost(status: &Status) -> bool {
 /// Whether a failed Lock or Election call is worth retrying in a new session. These services drop the gRPC code of an
 /// etcd error, so the code is recovered from the message.
 pub(crate) fn is_transient(status: &Status) -> bool {
-    is_lost(status)
+    (is_lost(status) && !status.message().ends_with("--client-limits"))
         || Error::from_status(status).is_some_and(|error| error.code() == Code::Unavailable)
 }
 

@@ -79,10 +79,10 @@ async fn repair<R: Runtime>(
     if conditions.iter().any(|it| it.as_ref().is_err_and(|it| it.code() == Code::Unimplemented)) {
         return Err("another member runs a release without self-repair".into());
     }
-    if is_in_doubt(replica) {
-        return Err("a CORRUPT alarm puts the leader's own data in doubt".into());
-    }
+    // The comparison is slow, so an alarm may also arrive during it.
+    check_alarms(replica)?;
     check_hashes(replica, is_disputed).await?;
+    check_alarms(replica)?;
     // Any command can be the barrier. This one also lets the cluster write again if the member had diverged.
     let barrier = Command::Alarm(AlarmCommand::Deactivate(alarm_for(member.id)));
     replica.propose(Requester::Member, barrier).await.map_err(text)?;
@@ -100,7 +100,14 @@ async fn repair<R: Runtime>(
     Ok(())
 }
 
-/// A copy of wrong data could outvote the last correct member. So a dispute lasts until a majority agrees.
+fn check_alarms<R: Runtime>(replica: &Replica<R>) -> Result<(), String> {
+    match is_in_doubt(replica) {
+        true => Err("a CORRUPT alarm puts the leader's own data in doubt".into()),
+        false => Ok(()),
+    }
+}
+
+/// A copy of wrong data could outvote the last correct member. So this process remembers a dispute until a majority agrees.
 /// A missing hash is no dispute, because a member with a damaged block may need this repair before it can answer.
 async fn check_hashes<R: Runtime>(
     replica: &Replica<R>,

@@ -34,7 +34,9 @@ pub(crate) fn clear(disk: &dyn Disk, ids: (u64, u64)) -> io::Result<()> {
         if is_copy {
             disk.remove(name)?
         } else {
-            disk.rename(name, &format!("{name}{SUFFIX}{number}"))?
+            let file = format!("{name}{SUFFIX}{number}");
+            disk.rename(name, &file)?;
+            tracing::info!(file, "set a file aside");
         }
     }
     disk.sync_dir()?;

@@ -11,6 +11,8 @@ A full prefix refuses only its own growth.
   OK
   $ try put /team/a "$(printf %0100d 0)"
   prefix=/team/ is limited to 100 bytes; delete keys, or raise --client-limits
+  $ try lock /team/lock true
+  prefix=/team/ is limited to * (glob)
 
 The tools name the client.
 
@@ -58,3 +60,14 @@ A user's keys are those that the user may write.
   $ root role revoke-permission staff --prefix /team/ && try --user bob:pw put /bob/2 value
   OK
   $ stop etcd
+
+An undo fits into the limits of its prefix.
+
+  $ start etcd etcd --data-dir undone --client-limits 'prefix=/app/ keys=2 rate=2' && ready etcd
+  $ start job etcd backup save backups --every 1h --changes && eventually grep -q 'storing the changes' job.log
+  $ for change in 'put /app/'{a,b}' good' 'del /app/ --prefix' 'put /app/'{x,y}' bad'; do eventually etcdctl $change; done >/dev/null
+  $ is_stored() { ls backups/*.changes | grep -q '_0*6_'; }
+  $ eventually is_stored && etcd backup undo backups --prefix /app/ --since 3 --yes | tail -n 1
+  set 4 keys back to revision 3
+  $ eventually etcdctl get /app/ --prefix | xargs && stop job etcd
+  /app/a good /app/b good

@@ -23,6 +23,9 @@ Each member loses another value. The members repair each other while they serve.
   $ for n in 1 2 3; do at $n get key-$n --print-value-only | cmp - value-$n; done
   $ for n in 1 2 3; do curl -s "$(url $n)/metrics" | grep ^detcd_repaired; done | uniq
   detcd_repaired_blocks_total 1
+  $ reports_repair() { { etcdctl --endpoints "$(url 1)" doctor || true; } | grep -o 'm1 has repaired.*'; }
+  $ eventually reports_repair
+  m1 has repaired damaged blocks: 1 since its start
 
 A member with a damaged log waits for a quorum, and changes nothing until then.
 
@@ -52,3 +55,19 @@ Without self-repair, a member with an empty disk stops.
   $ stop m3 && rm -r m3.etcd && member 3 --self-repair=false
   $ wait ${pids[m3]} || grep -c 'has already been bootstrapped' m3.log
   1
+
+The leader sends its state only to a certificate for the member's URL, and only with its own self-repair on.
+
+  $ crash m1 m2 && rm -r m?.etcd && authority ca && certificate ca own && certificate ca stranger IP:127.0.0.1
+  $ export SCHEME=https ETCDCTL_CACERT=ca.crt
+  $ with() { echo --cert-file own.crt --key-file own.key --peer-{cert-file=$1.crt,key-file=$1.key,trusted-ca-file=ca.crt}; }
+  $ is_refused() { eventually grep -q 'the leader does not repair this member' m3.log && crash m3 && ls m3.etcd/member; }
+  $ cluster $(with own) && at 1 put secret kept && stop m3 && rm -r m3.etcd
+  OK
+  $ member 3 $(with stranger) && is_refused
+  lock
+  $ crash m1 m2 && for n in 1 2; do member $n $(with own) --self-repair=false; done && ready m1 m2
+  $ member 3 $(with own) && is_refused
+  lock
+  $ crash m1 m2 && cluster $(with own) && at 3 get secret --print-value-only
+  kept

@@ -42,3 +42,11 @@ While one member is old, the others can go back as they are, even after a crash.
   m2.etcd has data format 1
   not a database of detcd
   m3.etcd has data format 1
+
+A member with an empty disk is repaired only after the last upgrade.
+
+  $ SERVER=$old cluster && for n in 3 2; do stop m$n && member $n && healthy; done
+  $ eventually etcdctl --endpoints "$(endpoints)" move-leader $(member_id m2) >/dev/null
+  $ crash m3 && rm -r m3.etcd && member 3
+  $ eventually grep -q 'another member runs a release without self-repair' m2.log
+  $ stop m1 && member 1 && healthy

@@ -34,7 +34,8 @@ pub(super) fn members(facts: &Facts) -> Check {
             }
             Err(reason) => {
                 let advice = "Check on its machine whether it runs, and read its log. If it runs, \
-                              add an address at which you reach it to --endpoints.";
+                              add an address at which you reach it to --endpoints. If it waits \
+                              for a repair, read the leader's log too.";
                 check.fail(format!("{name} does not answer: {reason}"), advice);
             }
             Ok(Err(reason)) => {

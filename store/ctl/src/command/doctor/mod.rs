@@ -22,7 +22,7 @@ use crate::output::Say;
 use crate::print::{Style, readable};
 use crate::survey::Survey;
 
-const CHECKS: [fn(&Facts) -> Check; 15] = [
+const CHECKS: [fn(&Facts) -> Check; 16] = [
     consensus::members,
     consensus::quorum,
     consensus::leader,
@@ -35,6 +35,7 @@ const CHECKS: [fn(&Facts) -> Check; 15] = [
     resources::commit,
     resources::network,
     resources::files,
+    resources::repairs,
     resources::clients,
     clocks::check,
     certificates::check,

@@ -167,6 +167,19 @@ pub(super) fn clients(facts: &Facts) -> Check {
     check
 }
 
+/// Like [`clients`], this has no finding if all is well.
+pub(super) fn repairs(facts: &Facts) -> Check {
+    let mut check = Check::new("repairs");
+    for (name, reading) in facts.readings() {
+        let blocks = reading.metrics.iter().find_map(|it| it.sum("detcd_repaired_blocks_total"));
+        if let Some(blocks) = blocks.filter(|blocks| *blocks > 0.0) {
+            let text = format!("{name} has repaired damaged blocks: {blocks} since its start");
+            check.warn(text, "Check its disk, and replace the disk if the damage recurs.");
+        }
+    }
+    check
+}
+
 fn highest(all: &[(String, f64)]) -> f64 {
     all.iter().map(|(_, value)| *value).fold(0.0, f64::max)
 }
