@@ -17,7 +17,7 @@ use tonic::{Request, Status, Streaming};
 
 /// The bytes of a snapshot.
 pub type Pieces = BoxStream<'static, Result<Bytes, String>>;
-pub(super) type Call<T> = BoxFuture<'static, Result<T, Status>>;
+type Call<T> = BoxFuture<'static, Result<T, Status>>;
 
 pub trait Connection: Send + Sync {
     fn range(&self, request: RangeRequest) -> Call<RangeResponse>;

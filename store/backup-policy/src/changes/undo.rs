@@ -14,7 +14,7 @@ use detcd_runtime::Runtime;
 use prost::Message as _;
 
 use super::Replay;
-use super::connection::{Call, Connection, text, within};
+use super::connection::{Connection, text, within};
 use super::feed::confirms;
 use super::file::Witness;
 use super::probe::read_leases;
@@ -77,8 +77,9 @@ impl Undo {
         let is_recognised = recognise::<R>(member, moment, &witness, limit).await?;
         let (mut request, mut steps) = (RangeRequest { limit: PAGE_KEYS, ..range }, Vec::new());
         loop {
-            let page =
-                paced::<R, _>(limit, || member.range(request.clone())).await.map_err(text)?;
+            let page = paced::<R, _, _>(|| within::<R, _>(limit, member.range(request.clone())))
+                .await
+                .map_err(text)?;
             if request.revision == 0 {
                 request.revision = page.header.unwrap_or_default().revision;
             }
@@ -169,7 +170,8 @@ impl Undo {
             let values = values(replay, batch).map_err(|problem| stopped(done, &problem))?;
             while !batch.is_empty() {
                 let steps = first_steps(batch, keys_max, TXN_BYTES);
-                match paced::<R, _>(limit, || member.txn(transaction(steps, &values))).await {
+                let write = || within::<R, _>(limit, member.txn(transaction(steps, &values)));
+                match paced::<R, _, _>(write).await {
                     Ok(answer) if answer.succeeded => {
                         (done, batch) = (done + steps.len(), &batch[steps.len()..]);
                     }
@@ -205,7 +207,7 @@ async fn recognise<R: Runtime>(
     if witness.key.is_empty() {
         return Ok(false);
     }
-    match confirms::<R>(member, moment, witness, limit).await {
+    match paced::<R, _, _>(|| confirms::<R>(member, moment, witness, limit)).await {
         Ok(true) => Ok(true),
         Ok(false) => Err(foreign(moment)),
         // The witness may lie outside the keys that the user can read.
@@ -219,18 +221,17 @@ async fn recognise<R: Runtime>(
 }
 
 /// Repeats a call that a limit on the rate has refused.
-async fn paced<R: Runtime, T>(
-    limit: Duration,
-    call: impl Fn() -> Call<T>,
+async fn paced<R: Runtime, T, F: Future<Output = Result<T, tonic::Status>>>(
+    call: impl Fn() -> F,
 ) -> Result<T, tonic::Status> {
     for _ in 0..RATE_PAUSES_MAX {
-        match within::<R, _>(limit, call()).await {
+        match call().await {
             Err(status) if is_too_fast(&status) => {}
             answer => return answer,
         }
         R::sleep(Duration::from_secs(1)).await;
     }
-    within::<R, _>(limit, call()).await
+    call().await
 }
 
 fn is_too_fast(status: &tonic::Status) -> bool {

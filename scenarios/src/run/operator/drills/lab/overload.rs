@@ -52,7 +52,7 @@ pub(super) const EXPERIMENTS: [Experiment; 8] = [
     },
     Experiment {
         name: "a lasting flood of writes",
-        settings: |_| settings(1, |_| {}),
+        settings: |_| settings(1, |it| it.wal_segment_bytes = 16 << 20),
         perform: |lab| lasting_flood(lab).boxed(),
     },
     Experiment {
