@@ -14,7 +14,7 @@ use tonic::Status;
 use tonic::body::Body;
 
 use super::handler::Answering;
-use super::reply::InParts;
+use super::reply::SeveralParts;
 
 pub const TIMEOUT: &str = "grpc-timeout";
 /// Maximum timeout of a call. Longer timeouts are clamped, because they could overflow the clock.
@@ -85,7 +85,7 @@ async fn until(mut deadline: Deadline, mut answering: Answering) -> <Answering a
         Poll::Pending => answering.as_mut().poll(task),
     })
     .await?;
-    if response.body().is_end_stream() || response.extensions().get::<InParts>().is_some() {
+    if response.body().is_end_stream() || response.extensions().get::<SeveralParts>().is_some() {
         return Ok(response);
     }
     Ok(response.map(|body| Body::new(Limited { body, deadline: Some(deadline) })))

@@ -39,6 +39,6 @@ pub use self::deadline::{TIMEOUT, timeout, within_deadline};
 pub use self::executor::{Executor, Timer};
 pub use self::handler::Handler;
 pub use self::methods::{MessageLimits, Methods};
-pub use self::reply::{Reply, exceeds_budget};
+pub use self::reply::{Reply, SeveralParts, exceeds_budget};
 pub use self::server::{Server, ServerOptions};
 pub use self::verbatim::Verbatim;

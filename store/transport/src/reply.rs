@@ -60,7 +60,7 @@ pub fn exceeds_budget() -> Status {
 /// Marks a response whose message is sent in several parts. Trailers must not interrupt the message, because clients
 /// would report it as malformed.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct InParts;
+pub struct SeveralParts;
 
 /// The body of a successful response: the message, then the trailers with the status OK. A part is encoded only when
 /// the client is ready for it.

@@ -20,7 +20,7 @@ use tonic::{Request, Response, Status};
 
 use super::Verbatim;
 use super::methods::{Bound, MessageLimits};
-use super::reply::{InParts, PREFIX_BYTES, Reply, ReplyBody, exceeds_budget};
+use super::reply::{PREFIX_BYTES, Reply, ReplyBody, SeveralParts, exceeds_budget};
 
 pub(super) const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 
@@ -73,7 +73,7 @@ pub(super) async fn answer(
             let mut response = http::Response::new(body);
             *response.headers_mut() = metadata.into_headers();
             if response.body().has_several_parts() {
-                response.extensions_mut().insert(InParts);
+                response.extensions_mut().insert(SeveralParts);
             }
             response.headers_mut().insert(header::CONTENT_TYPE, GRPC_CONTENT_TYPE);
             response.map(Body::new)

@@ -4,6 +4,7 @@ use axum::http::{HeaderValue, Response, StatusCode, header};
 use bytes::Bytes;
 use detcd_budget::Account;
 use detcd_runtime::Runtime;
+use detcd_transport::SeveralParts;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use http_body::Frame;
 use http_body_util::StreamBody;
@@ -20,18 +21,17 @@ use super::parts::Joiner;
 use super::{json, metadata};
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
-/// A larger first part is sent at once. It would otherwise wait for the second part outside the memory budget.
-const WAITING_BYTES_MAX: usize = 16 << 10;
 
 /// Returns the response of a unary method, which arrives in [parts](super::parts).
 pub(super) async fn message<R: Runtime>(
     response: tonic::Response<Messages>,
     account: Account,
 ) -> Result<Response<Body>, Status> {
-    let (metadata, mut parts, _) = response.into_parts();
+    let (metadata, mut parts, extensions) = response.into_parts();
     let first =
         parts.try_next().await?.ok_or_else(|| Status::internal("the response has no message"))?;
-    let is_small = first.encoded_len() <= WAITING_BYTES_MAX;
+    // The first of several parts must not wait for the second outside the memory budget.
+    let is_small = extensions.get::<SeveralParts>().is_none();
     let second = if is_small { parts.try_next().await? } else { None };
     let body = match second {
         None if is_small => {
