@@ -63,11 +63,13 @@ A user's keys are those that the user may write.
 
 An undo fits into the limits of its prefix.
 
-  $ start etcd etcd --data-dir undone --client-limits 'prefix=/app/ keys=2 rate=2' && ready etcd
+  $ start etcd etcd --data-dir undone --client-limits 'prefix=/app/ keys=2 rate=1' && ready etcd
   $ start job etcd backup save backups --every 1h --changes && eventually grep -q 'storing the changes' job.log
   $ for change in 'put /app/'{a,b}' good' 'del /app/ --prefix' 'put /app/'{x,y}' bad'; do eventually etcdctl $change; done >/dev/null
   $ is_stored() { ls backups/*.changes | grep -q '_0*6_'; }
   $ eventually is_stored && etcd backup undo backups --prefix /app/ --since 3 --yes | tail -n 1
   set 4 keys back to revision 3
-  $ eventually etcdctl get /app/ --prefix | xargs && stop job etcd
+  $ eventually etcdctl get /app/ --prefix | xargs
   /app/a good /app/b good
+  $ etcd backup undo backups --prefix /app/ --since 4 --yes | tail -n 1 && stop job etcd
+  set 2 keys back to revision 4

@@ -64,7 +64,7 @@ The leader sends its state only to a certificate for the member's URL, and only 
   $ is_refused() { eventually grep -q 'the leader does not repair this member' m3.log && crash m3 && ls m3.etcd/member; }
   $ cluster $(with own) && at 1 put secret kept && stop m3 && rm -r m3.etcd
   OK
-  $ member 3 $(with stranger) && is_refused
+  $ member 3 $(with stranger) && eventually grep -q BadCertificate m3.log && is_refused
   lock
   $ crash m1 m2 && for n in 1 2; do member $n $(with own) --self-repair=false; done && ready m1 m2
   $ member 3 $(with own) && is_refused

@@ -13,7 +13,7 @@ use tonic::body::Body;
 use tonic::client::GrpcService;
 use tonic::codegen::{Body as HttpBody, StdError};
 use tonic::metadata::MetadataValue;
-use tonic::{Request, Status, Streaming};
+use tonic::{Code, Request, Status, Streaming};
 
 /// The bytes of a snapshot.
 pub type Pieces = BoxStream<'static, Result<Bytes, String>>;
@@ -83,6 +83,25 @@ pub(super) async fn within<R: Runtime, T>(
 ) -> Result<T, Status> {
     let late = |_| Status::deadline_exceeded(format!("no answer within {limit:?}"));
     R::timeout(limit, call).await.map_err(late)?
+}
+
+/// Like [`within`], but repeats a call that a limit on the rate has refused, for as long as `limit`.
+pub(super) async fn paced<R: Runtime, T>(
+    limit: Duration,
+    call: impl Fn() -> Call<T>,
+) -> Result<T, Status> {
+    for _ in 0..limit.as_secs() {
+        match within::<R, _>(limit, call()).await {
+            Err(status) if is_too_fast(&status) => {}
+            answer => return answer,
+        }
+        R::sleep(Duration::from_secs(1)).await;
+    }
+    within::<R, _>(limit, call()).await
+}
+
+pub(super) fn is_too_fast(status: &Status) -> bool {
+    status.code() == Code::ResourceExhausted && status.message().contains("requests per second")
 }
 
 pub(super) fn text(status: Status) -> String {

@@ -8,7 +8,7 @@ use detcd_api::mvccpb::KeyValue;
 use detcd_runtime::Runtime;
 use tonic::{Status, Streaming};
 
-use super::connection::{Connection, text, within};
+use super::connection::{Connection, paced, text, within};
 use super::file::Witness;
 
 /// The memory of waiting events, beyond which they must be stored. One response may exceed it.
@@ -121,7 +121,7 @@ pub(super) async fn confirms<R: Runtime>(
 ) -> Result<bool, Status> {
     let read = |revision| {
         let request = RangeRequest { revision, ..RangeRequest::key(witness.key.clone()) };
-        within::<R, _>(patience, member.range(request))
+        paced::<R, _>(patience, move || member.range(request.clone()))
     };
     let found = read(revision).await?.kvs.first().and_then(|it| Witness::of(it).checksum);
     let mut agrees = found == witness.checksum;

@@ -14,7 +14,7 @@ use detcd_runtime::Runtime;
 use prost::Message as _;
 
 use super::Replay;
-use super::connection::{Connection, text, within};
+use super::connection::{Connection, is_too_fast, paced, text};
 use super::feed::confirms;
 use super::file::Witness;
 use super::probe::read_leases;
@@ -25,7 +25,6 @@ const BATCH_BYTES: usize = 128 << 20;
 /// A transaction of this size fits a member's default limits.
 const TXN_KEYS: usize = 128;
 const TXN_BYTES: usize = 1 << 20;
-const RATE_PAUSES_MAX: usize = 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Remedy {
@@ -77,9 +76,8 @@ impl Undo {
         let is_recognised = recognise::<R>(member, moment, &witness, limit).await?;
         let (mut request, mut steps) = (RangeRequest { limit: PAGE_KEYS, ..range }, Vec::new());
         loop {
-            let page = paced::<R, _, _>(|| within::<R, _>(limit, member.range(request.clone())))
-                .await
-                .map_err(text)?;
+            let page =
+                paced::<R, _>(limit, || member.range(request.clone())).await.map_err(text)?;
             if request.revision == 0 {
                 request.revision = page.header.unwrap_or_default().revision;
             }
@@ -170,10 +168,11 @@ impl Undo {
             let values = values(replay, batch).map_err(|problem| stopped(done, &problem))?;
             while !batch.is_empty() {
                 let steps = first_steps(batch, keys_max, TXN_BYTES);
-                let write = || within::<R, _>(limit, member.txn(transaction(steps, &values)));
-                match paced::<R, _, _>(write).await {
+                match paced::<R, _>(limit, || member.txn(transaction(steps, &values))).await {
                     Ok(answer) if answer.succeeded => {
                         (done, batch) = (done + steps.len(), &batch[steps.len()..]);
+                        // A full prefix refuses only a transaction that needs the room which it frees.
+                        keys_max = TXN_KEYS.min(keys_max + 1);
                     }
                     Ok(_) => return Err(stopped(done, "a key has changed meanwhile")),
                     Err(status) if steps.len() > 1 && is_too_large(&status) => {
@@ -207,7 +206,7 @@ async fn recognise<R: Runtime>(
     if witness.key.is_empty() {
         return Ok(false);
     }
-    match paced::<R, _, _>(|| confirms::<R>(member, moment, witness, limit)).await {
+    match confirms::<R>(member, moment, witness, limit).await {
         Ok(true) => Ok(true),
         Ok(false) => Err(foreign(moment)),
         // The witness may lie outside the keys that the user can read.
@@ -218,25 +217,6 @@ async fn recognise<R: Runtime>(
             _ => Err(text(status)),
         },
     }
-}
-
-/// Repeats a call that a limit on the rate has refused.
-async fn paced<R: Runtime, T, F: Future<Output = Result<T, tonic::Status>>>(
-    call: impl Fn() -> F,
-) -> Result<T, tonic::Status> {
-    for _ in 0..RATE_PAUSES_MAX {
-        match call().await {
-            Err(status) if is_too_fast(&status) => {}
-            answer => return answer,
-        }
-        R::sleep(Duration::from_secs(1)).await;
-    }
-    call().await
-}
-
-fn is_too_fast(status: &tonic::Status) -> bool {
-    status.code() == tonic::Code::ResourceExhausted
-        && status.message().contains("requests per second")
 }
 
 fn is_too_large(status: &tonic::Status) -> bool {
