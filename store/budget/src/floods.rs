@@ -42,10 +42,12 @@ impl Floods {
 
     pub(crate) fn begin(self: &Arc<Self>, party: &Arc<Party>, size: usize) -> Unfinished {
         let is_flood = party.unfinished_bytes.fetch_add(size, Relaxed) > FLOOD_BYTES;
+        // This is checked twice, because another thread may begin or end the party's own flood meanwhile.
+        let is_calm = || party.flood_writes.load(SeqCst) == 0;
         if is_flood {
             party.flood_writes.fetch_add(1, SeqCst);
             self.writes.fetch_add(1, SeqCst);
-        } else if party.flood_writes.load(SeqCst) == 0 && self.writes.load(SeqCst) > 0 {
+        } else if is_calm() && self.writes.load(SeqCst) > 0 && is_calm() {
             self.restraint_bytes.store(RESTRAINT_LENGTH_BYTES, Relaxed);
         }
         let spend = |left: usize| left.checked_sub(size);

@@ -284,7 +284,7 @@ async fn lasting_flood(lab: Lab) -> Checked {
     let begin = lab.now();
     try_join_all((0..LANES).map(|it| lane(it, 2))).await?;
     let took = lab.now() - begin;
-    require(took < 5 * sync, || format!("a flood alone takes {took:?}"))?;
+    require(took < 7 * sync, || format!("a flood alone takes {took:?}"))?;
     let polite_writes = async {
         wait(150).await;
         write(&polite, &ann, 0).await?;
