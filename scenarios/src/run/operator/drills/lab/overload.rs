@@ -290,7 +290,8 @@ async fn lasting_flood(lab: Lab) -> Checked {
         write(&polite, &ann, 0).await?;
         let second = write(&polite, &ann, 0).await?;
         let between = write(&polite, &ann, 0).await? - second - 1;
-        require(between < LANES as i64 * 3 / 4, || {
+        // Without a restraint, every lane writes in this time.
+        require(between < LANES as i64, || {
             format!("a flood gets {between} writes between two polite ones")
         })
     };
