@@ -283,7 +283,7 @@ async fn a_cancelled_defragmentation_keeps_the_data_and_can_be_repeated() {
             let mut attempt = pin!(member.storage.defragment());
             for _ in 0..polls {
                 let flushed = member.storage.flush();
-                tokio::select! { biased; _ = &mut attempt => {} _ = flushed => {} }
+                tokio::select! { biased; _ = &mut attempt => break, _ = flushed => {} }
             }
         }
         assert_eq!(Model::of(&member.storage).await, history[299].after);
