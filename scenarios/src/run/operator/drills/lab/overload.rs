@@ -246,7 +246,10 @@ async fn flood_of_writes(lab: Lab) -> Checked {
     const WRITES: usize = 4500;
     /// The writes in flight, and those that get their turns at the same moment as the polite one.
     const AHEAD_MAX: i64 = 2 * 1400;
-    let (polite, careless) = (lab.ready().await?, [lab.connect(1).await?, lab.connect(1).await?]);
+    /// Each connection has too few writes to be restrained, so all writes meet in one queue.
+    const CONNECTIONS: usize = 30;
+    let polite = lab.ready().await?;
+    let careless = try_join_all((0..CONNECTIONS).map(|_| lab.connect(1))).await?;
     let first = put(&polite, "polite", 0).await?;
     let (begin, sync) = (lab.now(), Duration::from_millis(80));
     lab.stall(1, "wal", sync, REACTION);
@@ -254,12 +257,12 @@ async fn flood_of_writes(lab: Lab) -> Checked {
         wait(70).await;
         put(&polite, "polite", 0).await
     };
-    let flood = try_join_all((0..WRITES).map(|at| put(&careless[at % 2], "flood", 0)));
+    let flood = try_join_all((0..WRITES).map(|at| put(&careless[at % CONNECTIONS], "flood", 0)));
     let ahead = tokio::try_join!(biased; flood, late)?.1 - first;
     require(ahead <= AHEAD_MAX, || format!("a polite write waits for {ahead} writes of a flood"))?;
-    // The flood needs up to 14 rounds of restrained turns, with two syncs each.
+    // The flood needs four rounds of turns, with a few syncs each.
     let took = lab.now() - begin;
-    require(took < 28 * sync, || format!("a flood takes {took:?}"))?;
+    require(took < 16 * sync, || format!("a flood takes {took:?}"))?;
     lab.expect_free_budget().await
 }
 
