@@ -145,7 +145,7 @@ async fn write(
     client: &Client<TcpChannel>,
     writes: &[RequestOp],
 ) -> Result<(i64, Keys), UndoError> {
-    // The next round begins by deleting this key, so an unanswered write cannot take effect in its history.
+    // Each write requires the oldest key to be unchanged. The next round deletes that key first, so a late write fails.
     let oldest = read(client).await?.1.into_values().min_by_key(|it| it.mod_revision);
     let oldest = oldest.ok_or_else(|| disturbed("the round has left no key"))?;
     let compare = vec![Compare::modified_at(oldest.key, oldest.mod_revision)];

@@ -1,6 +1,6 @@
 //! Trades the throughput of a flood of writes for the latency of other writers, but only while there are any.
 //!
-//! A write passes the queue for turns, but not the writes in flight. So restrained floods get fewer of those.
+//! Even a write that goes first must wait for the writes in flight. So a restrained flood gets fewer writes in flight.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;

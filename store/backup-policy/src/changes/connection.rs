@@ -85,7 +85,7 @@ pub(super) async fn within<R: Runtime, T>(
     R::timeout(limit, call).await.map_err(late)?
 }
 
-/// Like [`within`], but repeats a call that a limit on the rate has refused, for as long as `limit`.
+/// Like [`within`], but retries a rate-limited call every second, until `limit` has passed.
 pub(super) async fn paced<R: Runtime, T>(
     limit: Duration,
     call: impl Fn() -> Call<T>,

@@ -98,7 +98,7 @@ impl Feed {
         self.waiting_bytes >= WAITING_BYTES_MAX
     }
 
-    /// The last received revision that precedes all waiting events for which `stops` holds.
+    /// The revision before the first waiting event that matches `stops`. Without a match, the last received revision.
     pub(super) fn revision_before(&self, stops: impl Fn(&KeyValue) -> bool) -> i64 {
         self.waiting.iter().find(|it| stops(it)).map_or(self.revision, |it| it.mod_revision - 1)
     }

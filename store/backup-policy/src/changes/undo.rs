@@ -171,7 +171,7 @@ impl Undo {
                 match paced::<R, _>(limit, || member.txn(transaction(steps, &values))).await {
                     Ok(answer) if answer.succeeded => {
                         (done, batch) = (done + steps.len(), &batch[steps.len()..]);
-                        // A full prefix refuses only a transaction that needs the room which it frees.
+                        // Transactions grow again, because a full prefix has room after the deletions.
                         keys_max = TXN_KEYS.min(keys_max + 1);
                     }
                     Ok(_) => return Err(stopped(done, "a key has changed meanwhile")),

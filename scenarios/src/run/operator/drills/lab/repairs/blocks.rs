@@ -135,7 +135,7 @@ pub(super) async fn compacted_elsewhere(mut lab: Lab) -> Checked {
     lab.require_keys(&expected).await
 }
 
-/// Member 3 has not confirmed the new release. So member 2 asks nobody, and copies its own file of format 1 again.
+/// During an upgrade, a member fetches no rows from its peers. It rebuilds a damaged block from its file of format 1.
 pub(super) async fn during_upgrade(mut lab: Lab) -> Checked {
     put(&lab.ready().await?, "lost", VALUE_BYTES).await?;
     lab.write_history().await?;
