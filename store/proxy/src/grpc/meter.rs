@@ -1,5 +1,6 @@
 //! The proxy's own Prometheus metrics.
 
+use detcd_budget::Budget;
 use prometheus::core::Collector;
 use prometheus::{IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, TextEncoder};
 use tonic::Code;
@@ -17,7 +18,6 @@ pub(super) struct Meter {
     pub(super) cache_misses: IntGauge,
     pub(super) events_coalescing: IntCounter,
     pub(super) watchers_coalescing: IntGauge,
-    pub(super) memory_used: IntGaugeVec,
     started: IntCounterVec,
     handled: IntCounterVec,
 }
@@ -40,8 +40,6 @@ impl Meter {
             register(&registry, IntCounterVec::new(Opts::new(name, help), labels))
         };
         let events = own("events_coalescing_total", "Copies of events that no member had to send.");
-        let memory =
-            Opts::new("detcd_memory_used_bytes", "Bytes in each pool of the memory budget.");
         Self {
             cache_hits: gauge("cache_hits_total", "Serializable reads that the cache answered."),
             cache_keys: gauge("cache_keys_total", "Reads in the cache."),
@@ -51,15 +49,15 @@ impl Meter {
                 "watchers_coalescing_total",
                 "Watchers that use the watch of another.",
             ),
-            memory_used: register(&registry, IntGaugeVec::new(memory, &["pool"])),
             started: calls("grpc_server_started_total", "Calls that began.", &LABELS[..3]),
             handled: calls("grpc_server_handled_total", "Calls that ended.", &LABELS),
             registry,
         }
     }
 
-    pub(super) fn text(&self) -> String {
-        TextEncoder::new().encode_to_string(&self.registry.gather()).expect("the metrics are valid")
+    pub(super) fn text(&self, budget: &Budget) -> String {
+        let all = [budget_metrics(budget).gather(), self.registry.gather()].concat();
+        TextEncoder::new().encode_to_string(&all).expect("the metrics are valid")
     }
 
     pub(super) fn call(&self, method: Method) -> Call {
@@ -76,6 +74,25 @@ impl Meter {
         self.started.with_label_values(&labels).inc();
         Call { handled: self.handled.clone(), labels, code: Code::Cancelled }
     }
+}
+
+/// Each page gets a new registry, so that the series of former clients disappear.
+fn budget_metrics(budget: &Budget) -> Registry {
+    let registry = Registry::new();
+    let gauges = |name, help, labels: &[&str]| {
+        register(&registry, IntGaugeVec::new(Opts::new(name, help), labels))
+    };
+    let used =
+        gauges("detcd_memory_used_bytes", "Bytes in each pool of the memory budget.", &["pool"]);
+    for usage in budget.usage() {
+        used.with_label_values(&[usage.pool]).set(usage.used as i64);
+    }
+    let help = "Waits and refusals of each client that was slowed within the last minute.";
+    let slowed = gauges("detcd_slowed_clients", help, &["client", "reason"]);
+    for client in budget.slowed() {
+        slowed.with_label_values(&[&client.client, client.reason.name()]).set(client.count as i64);
+    }
+    registry
 }
 
 /// Guard that increments `grpc_server_handled_total` when dropped.

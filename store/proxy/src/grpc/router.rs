@@ -79,10 +79,7 @@ impl<R: Runtime> Router<R> {
     pub(super) fn metrics(&self) -> String {
         self.meter.cache_keys.set(self.cache.len() as i64);
         self.meter.watchers_coalescing.set(self.watches.coalesced() as i64);
-        for usage in self.budget.usage() {
-            self.meter.memory_used.with_label_values(&[usage.pool]).set(usage.used as i64);
-        }
-        self.meter.text()
+        self.meter.text(&self.budget)
     }
 
     pub(super) async fn answer(

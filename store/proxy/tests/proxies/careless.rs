@@ -32,6 +32,13 @@ async fn used(proxy: &Proxy, pool: &str) -> usize {
     text.lines().find_map(|line| line.strip_prefix(&name)).unwrap().parse().unwrap()
 }
 
+/// The number of clients that the metrics name as slowed for this reason.
+async fn slowed(proxy: &Proxy, reason: &str) -> usize {
+    let text = page(&proxy.address, "/proxy/metrics").await;
+    let name = "detcd_slowed_clients{client=\"127.0.0.1:";
+    text.lines().filter(|line| line.starts_with(name) && line.contains(reason)).count()
+}
+
 async fn until_free(proxy: &Proxy) {
     for pool in ["calls", "responses", "results"] {
         eventually(pool, async || (used(proxy, pool).await == 0).then_some(())).await;
@@ -117,4 +124,19 @@ async fn a_client_with_too_many_calls_can_still_renew_its_lease() {
     assert_eq!(Error::from_status(&refusal), Some(Error::RequestTooManyRequests));
     assert_eq!(careless.renew(vec![7]).await.unwrap(), [600]);
     assert_eq!(User::at(&proxy.address).await.put("a", "2").await.unwrap(), 2);
+    assert_eq!(slowed(&proxy, "memory").await, 1);
+}
+
+#[tokio::test]
+async fn a_flood_of_writes_queues_in_the_proxy() {
+    let member = Member::start().await;
+    let (proxy, careless) = grpc_proxy(&member.address, "--memory-budget-bytes=1073741824").await;
+    let value = "v".repeat(MIB / 4);
+    careless.put("a", &value).await.unwrap();
+    assert_eq!(slowed(&proxy, "writes").await, 0);
+    eventually("a queue", async || {
+        futures_util::future::join_all((0..64).map(|_| careless.put("a", &value))).await;
+        (slowed(&proxy, "writes").await == 1).then_some(())
+    })
+    .await;
 }
