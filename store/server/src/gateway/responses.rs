@@ -31,10 +31,10 @@ pub(super) async fn message<R: Runtime>(
     let first =
         parts.try_next().await?.ok_or_else(|| Status::internal("the response has no message"))?;
     // The first of several parts must not wait for the second outside the memory budget.
-    let is_small = extensions.get::<SeveralParts>().is_none();
-    let second = if is_small { parts.try_next().await? } else { None };
+    let is_single = extensions.get::<SeveralParts>().is_none();
+    let second = if is_single { parts.try_next().await? } else { None };
     let body = match second {
-        None if is_small => {
+        None if is_single => {
             let text =
                 convert::<R, _>(first.encoded_len(), &account, move || json::write(&first)).await?;
             Body::new(http_body_util::Full::new(account.until_sent(text.into())))
