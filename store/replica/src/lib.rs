@@ -32,7 +32,7 @@ mod watch;
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use detcd_auth::{LocalTokens, Tokens};
@@ -93,6 +93,7 @@ struct Inner<R: Runtime> {
     /// Limits how many snapshot files are sent at the same time.
     snapshots: Arc<Semaphore>,
     budget: Budget,
+    is_quarantined: AtomicBool,
 }
 
 impl<R: Runtime> Clone for Replica<R> {
@@ -156,6 +157,7 @@ impl<R: Runtime> Replica<R> {
         let forwarder = Arc::new(Forwarder::new(leadership.clone(), peers.clone()));
         let inner = Inner {
             budget,
+            is_quarantined: AtomicBool::default(),
             proposals: Proposals {
                 leadership: leadership.clone(),
                 local: local.clone(),

@@ -50,18 +50,23 @@ pub(super) enum Verdict {
     Damaged(Vec<u64>),
 }
 
-/// The members that differ from a majority.
-pub(super) fn outvoted(own: u64, local: &HashAnswer, peers: &[PeerHash]) -> Vec<u64> {
-    match compaction(own, local, peers) {
-        Verdict::Damaged(ids) if ids != [ANYONE] => ids,
-        _ => Vec::new(),
-    }
+/// The hash of a majority of the voters. Learners do not count, and one member alone confirms nothing.
+fn confirmed(members: &[PeerHash]) -> Option<HashAnswer> {
+    let voters = || members.iter().filter(|member| member.is_voter);
+    let answers = || voters().filter_map(|voter| voter.answer);
+    let needed = (voters().count() / 2 + 1).max(2);
+    answers().find(|one| answers().filter(|other| other.hash == one.hash).count() >= needed)
 }
 
-pub(super) fn is_disputed(local: &HashAnswer, peers: &[PeerHash]) -> Option<bool> {
-    let equal = peers.iter().filter(|peer| peer.answer.is_some_and(|it| it.hash == local.hash));
-    let has_majority = 2 * (equal.count() + 1) > peers.len() + 1;
-    (has_majority || !unequal(local, peers).is_empty()).then_some(!has_majority)
+/// The members that differ from a majority. `members` includes this member.
+pub(super) fn outvoted(members: &[PeerHash]) -> Vec<u64> {
+    confirmed(members).map_or_else(Vec::new, |right| unequal(&right, members))
+}
+
+/// `members` includes this member.
+pub(super) fn is_disputed(local: &HashAnswer, members: &[PeerHash]) -> Option<bool> {
+    let has_majority = confirmed(members).is_some_and(|right| right.hash == local.hash);
+    (has_majority || !unequal(local, members).is_empty()).then_some(!has_majority)
 }
 
 /// Compares the hashes of one compaction on all members.
@@ -98,16 +103,32 @@ mod tests {
     }
 
     fn peer(member_id: u64, answer: HashAnswer) -> PeerHash {
-        PeerHash { member_id, answer: Some(answer) }
+        PeerHash { member_id, is_voter: true, answer: Some(answer) }
     }
 
     #[test]
     fn only_hashes_of_the_same_revisions_are_compared() {
         let local = answer(10, 5, 1);
-        let silent = PeerHash { member_id: 4, answer: None };
+        let silent = PeerHash { member_id: 4, is_voter: true, answer: None };
         let peers = [peer(2, answer(10, 5, 1)), peer(3, answer(10, 6, 2)), silent];
         assert!(unequal(&local, &peers).is_empty());
         assert_eq!(unequal(&local, &[peers[0], peer(3, answer(12, 5, 2))]), [3]);
+    }
+
+    #[test]
+    fn learners_neither_form_nor_prevent_a_majority() {
+        let judge = |voters: u64, hashes: &[u32]| {
+            let member = |(hash, id): (&u32, u64)| PeerHash {
+                is_voter: id <= voters,
+                ..peer(id, answer(10, 5, *hash))
+            };
+            let members: Vec<_> = hashes.iter().zip(1..).map(member).collect();
+            (outvoted(&members), is_disputed(&answer(10, 5, hashes[0]), &members))
+        };
+        assert_eq!(judge(3, &[1, 1, 2, 2]), (vec![3, 4], Some(false)));
+        assert_eq!(judge(3, &[2, 1, 1, 2]), (vec![1, 4], Some(true)));
+        assert_eq!(judge(2, &[2, 1, 2]), (vec![], Some(true)));
+        assert_eq!(judge(1, &[1, 2, 2]), (vec![], Some(true)));
     }
 
     #[test]
@@ -132,7 +153,7 @@ mod tests {
         assert_eq!(judge(&[1, 2]), Verdict::Damaged(vec![3]));
         assert_eq!(judge(&[2, 2]), Verdict::Damaged(vec![1]));
         assert_eq!(judge(&[2, 3]), Verdict::Damaged(vec![0]));
-        let silent = PeerHash { member_id: 3, answer: None };
+        let silent = PeerHash { member_id: 3, is_voter: true, answer: None };
         let peers = [peer(2, answer(10, 5, 1)), silent];
         assert_eq!(compaction(1, &local, &peers), Verdict::Unknown);
     }

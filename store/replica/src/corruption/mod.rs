@@ -1,5 +1,6 @@
 //! Compares key-space hashes across members, to detect corruption that a member's own checksums miss.
 
+mod at_start;
 mod compare;
 mod peer_hashes;
 
@@ -10,8 +11,9 @@ use detcd_runtime::Runtime;
 use detcd_state::HashAnswer;
 use openraft_rt::Instant as _;
 
+pub use self::at_start::Standing;
 use self::compare::Verdict;
-use self::peer_hashes::{peer_hashes, peer_hashes_within};
+use self::peer_hashes::{PeerHash, peer_hashes, peer_hashes_within};
 use crate::Replica;
 
 pub struct Checker<R: Runtime> {
@@ -19,30 +21,15 @@ pub struct Checker<R: Runtime> {
 }
 
 impl<R: Runtime> Checker<R> {
-    /// Compares this member's hash with those of the other members, before it serves clients. Members that do not
-    /// answer are skipped.
-    pub async fn check_at_start(&self) -> Result<(), String> {
-        let local = self.replica.hash_at(0).await.map_err(|error| error.to_string())?;
-        let peers = peer_hashes(&self.replica, local.hash.span.revision).await;
-        let unequal = compare::unequal(&local, &peers);
-        if unequal.is_empty() {
-            let compared = peers.iter().filter(|peer| peer.answer.is_some()).count();
-            match compared {
-                0 => tracing::warn!("no other member has data to compare with"),
-                _ => tracing::info!(compared, "the data is equal to that of the other members"),
-            }
-            return Ok(());
-        }
-        let (id, peers) = (self.replica.member_id(), names(&unequal));
-        Err(format!(
-            "{id:x} found data inconsistency with peers: at revision {}, the data differs from that of {peers}; \
-             compare the members with `detcdctl endpoint hashkv --cluster`, then remove the damaged member and add \
-             it anew",
-            local.hash.span.revision
-        ))
+    /// Adds this member's hash to those of the other members.
+    fn with_own(&self, local: HashAnswer, mut peers: Vec<PeerHash>) -> Vec<PeerHash> {
+        let member_id = self.replica.member_id();
+        let is_voter = self.replica.members().iter().any(|it| it.id == member_id && !it.is_learner);
+        peers.push(PeerHash { member_id, is_voter, answer: Some(local) });
+        peers
     }
 
-    /// Whether a majority of the members agrees on data that differs from this member's.
+    /// Whether a majority of the voters agrees on data that differs from this member's.
     pub async fn is_outvoted(&self) -> bool {
         let Ok(newest) = self.replica.hash_at(0).await else { return false };
         let compactions =
@@ -50,7 +37,8 @@ impl<R: Runtime> Checker<R> {
         let id = self.replica.member_id();
         for hash in [newest.hash].into_iter().chain(compactions) {
             let peers = peer_hashes(&self.replica, hash.span.revision).await;
-            if compare::outvoted(id, &HashAnswer { hash, ..newest }, &peers).contains(&id) {
+            if compare::outvoted(&self.with_own(HashAnswer { hash, ..newest }, peers)).contains(&id)
+            {
                 return true;
             }
         }
@@ -59,13 +47,19 @@ impl<R: Runtime> Checker<R> {
 
     /// False if a majority shares this member's data. Otherwise true if any member differs, and else `None`.
     pub async fn is_disputed(&self) -> Option<bool> {
+        let (local, members) = self.newest_hashes().await?;
+        compare::is_disputed(&local, &members)
+    }
+
+    /// This member's newest hash, and the hashes of all members for the same revision.
+    async fn newest_hashes(&self) -> Option<(HashAnswer, Vec<PeerHash>)> {
         let begin = R::Instant::now();
         let local = self.replica.hash_at(0).await.ok()?;
         let limit = self.replica.config().request_timeout() + 4 * begin.elapsed();
         // The followers must have applied the revision.
         R::sleep_until(begin + 2 * self.replica.heartbeat()).await;
         let peers = peer_hashes_within(&self.replica, local.hash.span.revision, limit).await;
-        compare::is_disputed(&local, &peers)
+        Some((local, self.with_own(local, peers)))
     }
 
     /// Compares hashes at the current revision every `interval` while this member is the leader.
@@ -89,7 +83,7 @@ impl<R: Runtime> Checker<R> {
         if let Some(mut id) = compare::damaged(own, (&before, &after), &peers) {
             // etcd blames a follower even if only the leader differs. A repair needs the right member.
             if self.replica.config().self_repair
-                && compare::outvoted(own, &before, &peers).contains(&own)
+                && compare::outvoted(&self.with_own(before, peers)).contains(&own)
             {
                 id = own;
             }
@@ -147,8 +141,4 @@ impl<R: Runtime> Checker<R> {
             tracing::warn!(%error, "failed to raise the CORRUPT alarm");
         }
     }
-}
-
-fn names(ids: &[u64]) -> String {
-    ids.iter().map(|id| format!("{id:x}")).collect::<Vec<_>>().join(", ")
 }

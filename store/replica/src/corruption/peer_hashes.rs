@@ -14,6 +14,7 @@ use crate::Replica;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct PeerHash {
     pub(super) member_id: u64,
+    pub(super) is_voter: bool,
     /// The member's hash; `None` if the member is unreachable or does not have the revision.
     pub(super) answer: Option<HashAnswer>,
 }
@@ -36,12 +37,12 @@ pub(super) async fn peer_hashes_within<R: Runtime>(
             tracing::warn!(member, revision, "no hash to compare: the member took too long");
             None
         });
-        PeerHash { member_id: member.id, answer }
+        PeerHash { member_id: member.id, is_voter: !member.is_learner, answer }
     });
     join_all(asking).await
 }
 
-async fn peer_hash<R: Runtime>(
+pub(super) async fn peer_hash<R: Runtime>(
     replica: &Replica<R>,
     member_id: u64,
     revision: i64,

@@ -92,7 +92,8 @@ impl<R: Runtime> PeerService<R> {
     }
 
     pub(super) fn admit(&self, caller: &Caller, envelope: Envelope) -> Result<&Served<R>, Status> {
-        self.admission.admit(self.member.get(), caller, envelope)
+        let member = self.member.get().filter(|member| !member.replica.is_quarantined());
+        self.admission.admit(member, caller, envelope)
     }
 
     /// Like [`admit`](Self::admit), but also counts the bytes of the request.
@@ -389,8 +390,9 @@ impl<R: Runtime> Peer for PeerService<R> {
         request: Request<peer::HashRequest>,
     ) -> Result<Response<peer::HashReply>, Status> {
         let (caller, request) = open(request);
-        let member =
-            self.admit(&caller, Envelope::new(request.cluster_id, request.recipient, None))?;
+        let envelope = Envelope::new(request.cluster_id, request.recipient, None);
+        // A quarantined member answers too, because other starting members may need its hash for their majority.
+        let member = self.admission.admit(self.member.get(), &caller, envelope)?;
         let answer = member.replica.hash_at(request.revision).await;
         let answer = answer.map_err(|error| Status::out_of_range(error.to_string()))?;
         Ok(Response::new(peer::HashReply {

@@ -2,8 +2,9 @@
 
 use detcd_repair::{self as repair, Stage};
 use detcd_replica::Replica;
-use detcd_replica::corruption::Checker;
+use detcd_replica::corruption::{Checker, Standing};
 use detcd_runtime::Runtime;
+use detcd_runtime::tasks::Tasks;
 
 use crate::node::{Environment, StartError};
 
@@ -24,19 +25,38 @@ pub(super) async fn defragment<R: Runtime>(replica: &Replica<R>) {
     }
 }
 
-/// Fails if `InitialCorruptCheck` is on and the member's data differs from the data of other members.
+/// Runs `InitialCorruptCheck`, if it is on. Calls `serve_peers` unless the check fails before that.
+///
+/// With self-repair, a member that agrees with a majority starts, because the wrong member needs a quorum for its repair.
 pub(super) async fn check_data<R: Runtime>(
     replica: &Replica<R>,
     has_data: bool,
-    environment: &Environment,
+    (environment, tasks): (&Environment, &Tasks<R>),
+    serve_peers: impl FnOnce(),
 ) -> Result<(), StartError> {
-    if !has_data || !replica.config().initial_corrupt_check {
+    let checker = Checker { replica: replica.clone() };
+    let is_due = has_data && replica.config().initial_corrupt_check;
+    let can_repair = repair::is_enabled(&replica.config()) && replica.members().len() > 2;
+    if !(is_due && can_repair) {
+        if is_due {
+            checker.check_at_start().await.map_err(StartError::Failed)?;
+        }
+        serve_peers();
         return Ok(());
     }
-    let checker = Checker { replica: replica.clone() };
-    let Err(reason) = checker.check_at_start().await else { return Ok(()) };
-    if repair::is_enabled(&replica.config()) && checker.is_outvoted().await {
-        repair::request(replica, &environment.disk, Stage::Condemned).await;
+    replica.set_quarantined(true);
+    let difference = checker.difference().await.map_err(StartError::Failed)?;
+    serve_peers();
+    if let Some(reason) = difference {
+        match checker.standing().await {
+            Standing::Confirmed => tasks.until_stop(checker.report_outvoted()),
+            Standing::Undecided => return Err(StartError::Failed(reason)),
+            Standing::Outvoted => {
+                repair::request(replica, &environment.disk, Stage::Condemned).await;
+                return Err(StartError::Failed(reason));
+            }
+        }
     }
-    Err(StartError::Failed(reason))
+    replica.set_quarantined(false);
+    Ok(())
 }

@@ -185,10 +185,11 @@ async fn bring_up<R: Runtime>(
         let alone = former_peers::check::<R>(&config, environment.disk.clone(), &callers);
         alone.await.map_err(StartError::Failed)?;
     }
-    data_checks::check_data(&replica, is_initialized && !is_hurried, &environment).await?;
     let member =
         Served { raft: raft.clone(), local, replica: replica.clone(), lessor: lessor.clone() };
-    assert!(served.set(member).is_ok(), "a member starts once");
+    let serve_peers = || assert!(served.set(member).is_ok(), "a member starts once");
+    let has_data = is_initialized && !is_hurried;
+    data_checks::check_data(&replica, has_data, (&environment, &tasks), serve_peers).await?;
     let meters: [&dyn Meter; 2] = [log.meter(), &hub];
     let pages =
         monitors.get_or_init(|| api::pages(replica.clone(), &meters, environment.observer.clone()));

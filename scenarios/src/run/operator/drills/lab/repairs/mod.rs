@@ -16,7 +16,7 @@ use crate::dice::Dice;
 use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 9] = [
+pub(super) const EXPERIMENTS: [Experiment; 10] = [
     Experiment {
         name: "damaged blocks",
         settings: |dice| repairing(3, dice, |_| {}),
@@ -67,6 +67,15 @@ pub(super) const EXPERIMENTS: [Experiment; 9] = [
             })
         },
         perform: |lab| rejoins::outvoted(lab).boxed(),
+    },
+    Experiment {
+        name: "starts beside a wrong member",
+        settings: |dice| {
+            repairing(3, dice, |it| {
+                (it.corrupt_check_time, it.initial_corrupt_check) = (Duration::ZERO, true)
+            })
+        },
+        perform: |lab| rejoins::wrong_member_first(lab).boxed(),
     },
 ];
 

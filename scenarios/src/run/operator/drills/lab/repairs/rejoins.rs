@@ -6,6 +6,8 @@ use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::*;
 use detcd_node::observer::Observation;
 use detcd_node::storage::STATE_FILE;
+use openraft_rt::AsyncRuntime;
+use sim::SimRuntime;
 use sim::cluster::Record;
 
 use super::super::damaged_files::{tables_of, with_tables};
@@ -181,6 +183,40 @@ pub(super) async fn outvoted(mut lab: Lab) -> Checked {
     lab.await_replacement(member).await?;
     lab.require_keys(&expected).await?;
     put(&lab.connect(member).await?, "b", 0).await.map(drop)
+}
+
+/// The wrong member starts first, so only the intact members find a difference when they start.
+pub(super) async fn wrong_member_first(mut lab: Lab) -> Checked {
+    let revision = put(&lab.ready().await?, "a", 10).await?;
+    let member = lab.any_member();
+    wait(COMMIT_MS).await;
+    let intact = member % 3 + 1;
+    if lab.dice.percent(50) && intact != lab.leader_among(1)? {
+        // The intact members then hash different revisions.
+        lab.members.cluster.kill(intact);
+        put(&lab.connect(member).await?, "b", 0).await?;
+        wait(COMMIT_MS).await;
+    }
+    let expected = lab.all_keys(member).await?;
+    lab.members.all().for_each(|it| lab.members.cluster.kill(it));
+    lab.falsify(member, revision).await?;
+    SimRuntime::sleep(2 * lab.config.request_timeout()).await;
+    if lab.dice.percent(50) {
+        let elections = lab.members.cluster.observed().elections();
+        lab.members.cluster.restart(intact);
+        lab.await_refusal(intact, "no majority", "data inconsistency").await?;
+        let has_voted = lab.members.cluster.observed().elections() != elections;
+        require(!has_voted && !lab.has_set_aside(intact), || {
+            format!("member {intact} votes or gives up its data during a dispute")
+        })?;
+    }
+    for other in lab.members.all() {
+        lab.members.cluster.restart(other);
+        wait(*lab.dice.pick(&[0, 300])).await;
+    }
+    lab.await_replacement(member).await?;
+    lab.require_keys(&expected).await?;
+    put(&lab.connect(member).await?, "c", 0).await.map(drop)
 }
 
 /// Nobody knows which of two members is right, so neither is copied.
