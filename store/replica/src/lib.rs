@@ -32,7 +32,7 @@ mod watch;
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use detcd_auth::{LocalTokens, Tokens};
@@ -50,6 +50,7 @@ use openraft_rt::WatchReceiver;
 use tokio::sync::Semaphore;
 
 use self::applied_membership::AppliedMembership;
+use self::corruption::Quarantine;
 use self::failover::Failover;
 use self::forwarder::Forwarder;
 use self::leader_tracker::LeaderTracker;
@@ -93,7 +94,7 @@ struct Inner<R: Runtime> {
     /// Limits how many snapshot files are sent at the same time.
     snapshots: Arc<Semaphore>,
     budget: Budget,
-    is_quarantined: AtomicBool,
+    quarantine: Quarantine,
 }
 
 impl<R: Runtime> Clone for Replica<R> {
@@ -157,7 +158,7 @@ impl<R: Runtime> Replica<R> {
         let forwarder = Arc::new(Forwarder::new(leadership.clone(), peers.clone()));
         let inner = Inner {
             budget,
-            is_quarantined: AtomicBool::default(),
+            quarantine: Quarantine::default(),
             proposals: Proposals {
                 leadership: leadership.clone(),
                 local: local.clone(),

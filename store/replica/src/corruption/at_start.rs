@@ -1,16 +1,16 @@
 //! `InitialCorruptCheck`: compares the data of a starting member with that of the other members.
 
-use std::sync::atomic::Ordering::SeqCst;
-
-use detcd_machine::{Alarm, AlarmKind};
+use detcd_machine::{Alarm, AlarmKind, SpanHash};
 use detcd_runtime::Runtime;
+use detcd_runtime::tasks::Tasks;
 
 use super::peer_hashes::{peer_hash, peer_hashes};
 use super::{Checker, compare};
-use crate::Replica;
 
 /// Each comparison makes all members read their data.
 const COMPARISONS_MAX: u32 = 5;
+/// The longest pause between two checks of a wrong member, in election timeouts.
+const PAUSE_MAX: u32 = 64;
 
 /// How a member's data relates to that of a majority of the voters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,19 +18,6 @@ pub enum Standing {
     Confirmed,
     Outvoted,
     Undecided,
-}
-
-impl<R: Runtime> Replica<R> {
-    /// A quarantined member takes no part in Raft. Otherwise a wrong member could get its vote, send it a snapshot,
-    /// and so create a majority for the wrong data.
-    pub fn set_quarantined(&self, is_quarantined: bool) {
-        self.inner.is_quarantined.store(is_quarantined, SeqCst);
-        self.inner.leadership.raft.runtime_config().elect(!is_quarantined);
-    }
-
-    pub(crate) fn is_quarantined(&self) -> bool {
-        self.inner.is_quarantined.load(SeqCst)
-    }
 }
 
 impl<R: Runtime> Checker<R> {
@@ -62,13 +49,22 @@ impl<R: Runtime> Checker<R> {
     }
 
     /// Waits at least ten election timeouts for a majority, because other members may still be starting.
-    pub async fn standing(&self) -> Standing {
+    /// If the majority confirms this member, a task follows each wrong member until its repair.
+    pub async fn standing(&self, tasks: &Tasks<R>) -> Standing {
         for attempt in 0..COMPARISONS_MAX {
             R::sleep(attempt * self.replica.config().election_timeout()).await;
             if self.is_outvoted().await {
                 return Standing::Outvoted;
             }
-            if self.is_disputed().await == Some(false) {
+            if let Some((local, members)) = self.newest_hashes().await
+                && compare::is_disputed(&local, &members) == Some(false)
+            {
+                let outvoted = compare::outvoted(&members);
+                let hashes = members.iter().filter_map(|it| Some((it.member_id, it.hash()?)));
+                for (id, wrong) in hashes.filter(|(id, _)| outvoted.contains(id)) {
+                    self.replica.suspects().insert(id);
+                    tasks.until_stop(Self { replica: self.replica.clone() }.follow(id, wrong));
+                }
                 return Standing::Confirmed;
             }
             tracing::warn!(
@@ -78,29 +74,37 @@ impl<R: Runtime> Checker<R> {
         Standing::Undecided
     }
 
-    /// Raises the CORRUPT alarm for the members that differ from a majority, so that they repair themselves.
-    pub async fn report_outvoted(self) {
-        let replica = &self.replica;
-        for attempt in 0..COMPARISONS_MAX {
-            R::sleep(attempt * attempt * replica.config().election_timeout()).await;
-            while replica.read_barrier().await.is_err() {
-                R::sleep(replica.heartbeat()).await;
-            }
+    /// Reports the member until it has this member's data or is removed.
+    async fn follow(self, member: u64, mut wrong: SpanHash) {
+        let mut pause = 1;
+        loop {
+            self.report(member, wrong).await;
+            R::sleep(pause * self.replica.config().election_timeout()).await;
+            pause = PAUSE_MAX.min(2 * pause);
             let Some((local, members)) = self.newest_hashes().await else { continue };
-            if members.iter().all(|it| it.answer.is_some_and(|it| it.hash == local.hash)) {
-                return;
+            let Some(suspect) = members.iter().find(|it| it.member_id == member) else { break };
+            match suspect.hash() {
+                Some(hash) if hash == local.hash => break,
+                // A compaction makes the earlier hash useless.
+                Some(hash) if compare::outvoted(&members).contains(&member) => wrong = hash,
+                _ => {}
             }
-            let (outvoted, revision) = (compare::outvoted(&members), local.hash.span.revision);
-            for wrong in members.iter().filter(|it| outvoted.contains(&it.member_id)) {
-                // The member may have rejoined while a slow peer answered. Nothing would end a late alarm.
-                let again = peer_hash(replica, wrong.member_id, revision).await;
-                let alarm = Alarm { kind: AlarmKind::Corrupt, member: wrong.member_id };
-                if again.map(|it| it.hash) == wrong.answer.map(|it| it.hash)
-                    && !replica.alarms().contains(&alarm)
-                {
-                    self.alarm(wrong.member_id, revision).await;
-                }
-            }
+        }
+        self.replica.suspects().remove(&member);
+    }
+
+    /// Raises the CORRUPT alarm, so that the member repairs itself.
+    async fn report(&self, member: u64, wrong: SpanHash) {
+        let (replica, revision) = (&self.replica, wrong.span.revision);
+        let is_raised = || replica.alarms().contains(&Alarm { kind: AlarmKind::Corrupt, member });
+        if replica.read_barrier().await.is_err() || is_raised() {
+            return;
+        }
+        // The member may have rejoined by now, and nothing would end a late alarm.
+        let limit = PAUSE_MAX * replica.config().election_timeout();
+        let again = R::timeout(limit, peer_hash(replica, member, revision)).await;
+        if again.ok().flatten().is_some_and(|it| it.hash == wrong) && !is_raised() {
+            self.alarm(member, revision).await;
         }
     }
 }

@@ -50,12 +50,13 @@ pub(super) enum Verdict {
     Damaged(Vec<u64>),
 }
 
-/// The hash of a majority of the voters. Learners do not count, and one member alone confirms nothing.
+/// The hash of a majority of the voters. A sole voter needs a learner that agrees.
 fn confirmed(members: &[PeerHash]) -> Option<HashAnswer> {
-    let voters = || members.iter().filter(|member| member.is_voter);
-    let answers = || voters().filter_map(|voter| voter.answer);
-    let needed = (voters().count() / 2 + 1).max(2);
-    answers().find(|one| answers().filter(|other| other.hash == one.hash).count() >= needed)
+    let voters = members.iter().filter(|member| member.is_voter).count();
+    members.iter().filter_map(|member| member.answer).find(|answer| {
+        let equal = || members.iter().filter(|member| member.hash() == Some(answer.hash));
+        equal().count() > 1 && 2 * equal().filter(|member| member.is_voter).count() > voters
+    })
 }
 
 /// The members that differ from a majority. `members` includes this member.
@@ -128,6 +129,7 @@ mod tests {
         assert_eq!(judge(3, &[1, 1, 2, 2]), (vec![3, 4], Some(false)));
         assert_eq!(judge(3, &[2, 1, 1, 2]), (vec![1, 4], Some(true)));
         assert_eq!(judge(2, &[2, 1, 2]), (vec![], Some(true)));
+        assert_eq!(judge(1, &[1, 1, 2]), (vec![3], Some(false)));
         assert_eq!(judge(1, &[1, 2, 2]), (vec![], Some(true)));
     }
 

@@ -3,6 +3,7 @@
 mod at_start;
 mod compare;
 mod peer_hashes;
+mod quarantine;
 
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use openraft_rt::Instant as _;
 pub use self::at_start::Standing;
 use self::compare::Verdict;
 use self::peer_hashes::{PeerHash, peer_hashes, peer_hashes_within};
+pub(crate) use self::quarantine::Quarantine;
 use crate::Replica;
 
 pub struct Checker<R: Runtime> {
@@ -34,15 +36,24 @@ impl<R: Runtime> Checker<R> {
         let Ok(newest) = self.replica.hash_at(0).await else { return false };
         let compactions =
             self.replica.state().with_machine(|it| it.compaction_hashes().collect::<Vec<_>>());
-        let id = self.replica.member_id();
         for hash in [newest.hash].into_iter().chain(compactions) {
-            let peers = peer_hashes(&self.replica, hash.span.revision).await;
-            if compare::outvoted(&self.with_own(HashAnswer { hash, ..newest }, peers)).contains(&id)
-            {
+            if self.is_outvoted_on(HashAnswer { hash, ..newest }).await {
                 return true;
             }
         }
-        false
+        // Wrong data can make a transaction write only here. No other member then has this member's revision.
+        let peers = peer_hashes(&self.replica, 0).await;
+        let reached = peers.iter().filter_map(|peer| Some(peer.hash()?.span.revision)).max();
+        let Some(revision) = reached.filter(|it| *it < newest.hash.span.revision) else {
+            return false;
+        };
+        let Ok(local) = self.replica.hash_at(revision).await else { return false };
+        self.is_outvoted_on(local).await
+    }
+
+    async fn is_outvoted_on(&self, local: HashAnswer) -> bool {
+        let peers = peer_hashes(&self.replica, local.hash.span.revision).await;
+        compare::outvoted(&self.with_own(local, peers)).contains(&self.replica.member_id())
     }
 
     /// False if a majority shares this member's data. Otherwise true if any member differs, and else `None`.

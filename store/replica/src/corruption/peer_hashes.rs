@@ -19,6 +19,12 @@ pub(super) struct PeerHash {
     pub(super) answer: Option<HashAnswer>,
 }
 
+impl PeerHash {
+    pub(super) fn hash(&self) -> Option<SpanHash> {
+        self.answer.map(|answer| answer.hash)
+    }
+}
+
 /// The hashes of all other members at `revision`.
 pub(super) async fn peer_hashes<R: Runtime>(replica: &Replica<R>, revision: i64) -> Vec<PeerHash> {
     peer_hashes_within(replica, revision, replica.config().request_timeout()).await

@@ -35,6 +35,11 @@ impl<R: Runtime> PeerService<R> {
         member.replica.peers().note_established(sender);
         let meters = member.replica.peer_meters().clone();
         let receiving = async {
+            if member.replica.suspects().contains(&sender) {
+                return Err(Status::failed_precondition(
+                    "the leader's data differed from the majority's; restart the leader",
+                ));
+            }
             let writer = receive(member, &header, chunk, chunks, meters.of(sender)).await?;
             // The transfer may have taken long.
             self.admit_snapshot(caller, &header)?;

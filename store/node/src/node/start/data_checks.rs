@@ -25,9 +25,13 @@ pub(super) async fn defragment<R: Runtime>(replica: &Replica<R>) {
     }
 }
 
-/// Runs `InitialCorruptCheck`, if it is on. Calls `serve_peers` unless the check fails before that.
-///
-/// With self-repair, a member that agrees with a majority starts, because the wrong member needs a quorum for its repair.
+/// Whether a majority decides the outcome of `InitialCorruptCheck`. Otherwise any difference stops the member.
+pub(super) fn needs_majority<R: Runtime>(replica: &Replica<R>) -> bool {
+    let config = replica.config();
+    config.initial_corrupt_check && repair::is_enabled(&config) && replica.members().len() > 2
+}
+
+/// Runs `InitialCorruptCheck`, if it is on, and ends the quarantine. Calls `serve_peers` as early as is safe.
 pub(super) async fn check_data<R: Runtime>(
     replica: &Replica<R>,
     has_data: bool,
@@ -35,28 +39,34 @@ pub(super) async fn check_data<R: Runtime>(
     serve_peers: impl FnOnce(),
 ) -> Result<(), StartError> {
     let checker = Checker { replica: replica.clone() };
-    let is_due = has_data && replica.config().initial_corrupt_check;
-    let can_repair = repair::is_enabled(&replica.config()) && replica.members().len() > 2;
-    if !(is_due && can_repair) {
-        if is_due {
+    if has_data && needs_majority(replica) {
+        // Members may have been added while the log was replayed.
+        replica.set_quarantined(true);
+        serve_peers();
+        ask_majority(&checker, environment, tasks).await.map_err(StartError::Failed)?;
+    } else {
+        if has_data && replica.config().initial_corrupt_check {
             checker.check_at_start().await.map_err(StartError::Failed)?;
         }
         serve_peers();
-        return Ok(());
-    }
-    replica.set_quarantined(true);
-    let difference = checker.difference().await.map_err(StartError::Failed)?;
-    serve_peers();
-    if let Some(reason) = difference {
-        match checker.standing().await {
-            Standing::Confirmed => tasks.until_stop(checker.report_outvoted()),
-            Standing::Undecided => return Err(StartError::Failed(reason)),
-            Standing::Outvoted => {
-                repair::request(replica, &environment.disk, Stage::Condemned).await;
-                return Err(StartError::Failed(reason));
-            }
-        }
     }
     replica.set_quarantined(false);
     Ok(())
+}
+
+/// An intact member must start despite a difference, because the wrong member needs a quorum for its repair.
+async fn ask_majority<R: Runtime>(
+    checker: &Checker<R>,
+    environment: &Environment,
+    tasks: &Tasks<R>,
+) -> Result<(), String> {
+    let Some(difference) = checker.difference().await? else { return Ok(()) };
+    match checker.standing(tasks).await {
+        Standing::Confirmed => Ok(()),
+        Standing::Undecided => Err(difference),
+        Standing::Outvoted => {
+            repair::request(&checker.replica, &environment.disk, Stage::Condemned).await;
+            Err(difference)
+        }
+    }
 }

@@ -171,6 +171,7 @@ async fn bring_up<R: Runtime>(
         ids,
         config.clone(),
     );
+    replica.set_quarantined(data_checks::needs_majority(&replica));
     raft.run();
     begin_memberships(&raft, memberships).await?;
     log_limit::trim(&raft, config.snapshot_catchup_entries).await?;
@@ -179,7 +180,7 @@ async fn bring_up<R: Runtime>(
     // Write the initial membership before setting `served` below. From then on, peers can request votes, and openraft
     // refuses to initialize a member that has voted.
     founding.initialize(&raft).await?;
-    // The member can win an election during the following checks.
+    // Without a quarantine, the member can win an election during the following checks.
     cluster_tasks::spawn_role_reports(&tasks, &replica, &raft, &environment);
     if replica.members().len() == 1 && !state.cluster_history().lineage.was_forced() {
         let alone = former_peers::check::<R>(&config, environment.disk.clone(), &callers);

@@ -2,6 +2,7 @@
 
 mod blocks;
 mod rejoins;
+mod wrong_data;
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use crate::dice::Dice;
 use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 10] = [
+pub(super) const EXPERIMENTS: [Experiment; 12] = [
     Experiment {
         name: "damaged blocks",
         settings: |dice| repairing(3, dice, |_| {}),
@@ -55,7 +56,7 @@ pub(super) const EXPERIMENTS: [Experiment; 10] = [
     Experiment {
         name: "rejoins between disagreeing members",
         settings: |dice| repairing(3, dice, |it| it.initial_corrupt_check = false),
-        perform: |lab| rejoins::disputed(lab).boxed(),
+        perform: |lab| wrong_data::disputed(lab).boxed(),
     },
     Experiment {
         name: "outvoted members",
@@ -66,7 +67,7 @@ pub(super) const EXPERIMENTS: [Experiment; 10] = [
                     (Duration::from_secs(1), is_checked_at_start)
             })
         },
-        perform: |lab| rejoins::outvoted(lab).boxed(),
+        perform: |lab| wrong_data::outvoted(lab).boxed(),
     },
     Experiment {
         name: "starts beside a wrong member",
@@ -75,7 +76,26 @@ pub(super) const EXPERIMENTS: [Experiment; 10] = [
                 (it.corrupt_check_time, it.initial_corrupt_check) = (Duration::ZERO, true)
             })
         },
-        perform: |lab| rejoins::wrong_member_first(lab).boxed(),
+        perform: |lab| wrong_data::wrong_member_first(lab).boxed(),
+    },
+    Experiment {
+        name: "wrong members that are ahead",
+        settings: |dice| {
+            repairing(3, dice, |it| {
+                (it.corrupt_check_time, it.initial_corrupt_check) = (Duration::from_secs(1), false)
+            })
+        },
+        perform: |lab| wrong_data::ahead(lab).boxed(),
+    },
+    Experiment {
+        name: "snapshots of a wrong leader",
+        settings: |dice| {
+            repairing(3, dice, |it| {
+                (it.corrupt_check_time, it.initial_corrupt_check) = (Duration::ZERO, true);
+                (it.snapshot_count, it.snapshot_catchup_entries) = (5, 2);
+            })
+        },
+        perform: |lab| wrong_data::wrong_snapshot(lab).boxed(),
     },
 ];
 
