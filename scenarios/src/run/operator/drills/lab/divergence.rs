@@ -19,7 +19,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// The member id in a CORRUPT alarm if no majority of the members has the same hash.
 const ANYONE: u64 = 0;
 
-pub(super) const EXPERIMENTS: [Experiment; 3] = [
+pub(super) const EXPERIMENTS: [Experiment; 4] = [
     Experiment {
         name: "periodic checks",
         settings: |dice| settings(2 + dice.index(3), |it| it.corrupt_check_time = INTERVAL),
@@ -39,6 +39,7 @@ pub(super) const EXPERIMENTS: [Experiment; 3] = [
         settings: |_| settings(3, |it| it.corrupt_check_time = INTERVAL),
         perform: |lab| member_ahead(lab).boxed(),
     },
+    super::repairs::AHEAD,
 ];
 
 async fn perform(mut lab: Lab) -> Checked {

@@ -17,7 +17,7 @@ use crate::dice::Dice;
 use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 12] = [
+pub(super) const EXPERIMENTS: [Experiment; 11] = [
     Experiment {
         name: "damaged blocks",
         settings: |dice| repairing(3, dice, |_| {}),
@@ -79,15 +79,6 @@ pub(super) const EXPERIMENTS: [Experiment; 12] = [
         perform: |lab| wrong_data::wrong_member_first(lab).boxed(),
     },
     Experiment {
-        name: "wrong members that are ahead",
-        settings: |dice| {
-            repairing(3, dice, |it| {
-                (it.corrupt_check_time, it.initial_corrupt_check) = (Duration::from_secs(1), false)
-            })
-        },
-        perform: |lab| wrong_data::ahead(lab).boxed(),
-    },
-    Experiment {
         name: "snapshots of a wrong leader",
         settings: |dice| {
             repairing(3, dice, |it| {
@@ -98,6 +89,17 @@ pub(super) const EXPERIMENTS: [Experiment; 12] = [
         perform: |lab| wrong_data::wrong_snapshot(lab).boxed(),
     },
 ];
+
+/// Runs in the drill of divergence, because the members reach different revisions on purpose.
+pub(super) const AHEAD: Experiment = Experiment {
+    name: "wrong members that are ahead",
+    settings: |dice| {
+        repairing(3, dice, |it| {
+            (it.corrupt_check_time, it.initial_corrupt_check) = (Duration::from_secs(1), false)
+        })
+    },
+    perform: |lab| wrong_data::ahead(lab).boxed(),
+};
 
 /// In this time, all members commit their rows.
 const COMMIT_MS: u64 = 400;

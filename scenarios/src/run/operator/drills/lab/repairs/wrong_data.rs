@@ -119,7 +119,6 @@ pub(super) async fn ahead(lab: Lab) -> Checked {
         failure: Vec::new(),
     };
     succeed("a transaction", lab.connect(leader).await?.kv().txn(txn)).await?;
-    lab.members.cluster.observed().tolerate_violations();
     lab.falsify(member, revision).await?;
     lab.await_replacement(member).await?;
     lab.require_keys(&expected).await
