@@ -10,9 +10,9 @@ The wrong member starts first, so its own check finds nothing. One intact member
 
   $ check=--feature-gates=InitialCorruptCheck=true
   $ member 3 $check && eventually grep -q 'no other member has data to compare with' m3.log
-  $ member 1 $check
-  $ wait ${pids[m1]} || grep -c 'found data inconsistency with peers' m1.log
-  1
+  $ member 1 $check && eventually grep -q 'found data inconsistency with peers' m1.log
+  $ wait ${pids[m1]}
+  [1]
 
 Both intact members start. The wrong member then repairs itself, and the cluster accepts writes.
 

@@ -1,10 +1,12 @@
 //! `InitialCorruptCheck`: compares the data of a starting member with that of the other members.
 
+use std::time::Duration;
+
 use detcd_machine::{Alarm, AlarmKind, SpanHash};
 use detcd_runtime::Runtime;
 use detcd_runtime::tasks::Tasks;
 
-use super::peer_hashes::{peer_hash, peer_hashes};
+use super::peer_hashes::{peer_hash, peer_hashes, peer_hashes_within};
 use super::{Checker, compare};
 
 /// Each comparison makes all members read their data.
@@ -32,7 +34,7 @@ impl<R: Runtime> Checker<R> {
         let peers = peer_hashes(&self.replica, local.hash.span.revision).await;
         let unequal = compare::unequal(&local, &peers);
         if unequal.is_empty() {
-            let compared = peers.iter().filter(|peer| peer.answer.is_some()).count();
+            let compared = peers.iter().filter(|peer| peer.hash() == Some(local.hash)).count();
             match compared {
                 0 => tracing::warn!("no other member has data to compare with"),
                 _ => tracing::info!(compared, "the data is equal to that of the other members"),
@@ -53,19 +55,23 @@ impl<R: Runtime> Checker<R> {
     pub async fn standing(&self, tasks: &Tasks<R>) -> Standing {
         for attempt in 0..COMPARISONS_MAX {
             R::sleep(attempt * self.replica.config().election_timeout()).await;
-            if self.is_outvoted().await {
-                return Standing::Outvoted;
-            }
             if let Some((local, members)) = self.newest_hashes().await
                 && compare::is_disputed(&local, &members) == Some(false)
             {
                 let outvoted = compare::outvoted(&members);
                 let hashes = members.iter().filter_map(|it| Some((it.member_id, it.hash()?)));
                 for (id, wrong) in hashes.filter(|(id, _)| outvoted.contains(id)) {
+                    tracing::error!(
+                        member = format!("{id:x}"),
+                        "a member's data differs from the majority's"
+                    );
                     self.replica.suspects().insert(id);
                     tasks.until_stop(Self { replica: self.replica.clone() }.follow(id, wrong));
                 }
                 return Standing::Confirmed;
+            }
+            if self.is_outvoted().await {
+                return Standing::Outvoted;
             }
             tracing::warn!(
                 "the data of the members differs, and no majority agrees; start all members"
@@ -74,23 +80,41 @@ impl<R: Runtime> Checker<R> {
         Standing::Undecided
     }
 
-    /// Reports the member until it has this member's data or is removed.
+    /// Reports the member until it has the majority's data or is removed.
     async fn follow(self, member: u64, mut wrong: SpanHash) {
         let mut pause = 1;
-        loop {
+        while self.replica.members().iter().any(|it| it.id == member) {
             self.report(member, wrong).await;
             R::sleep(pause * self.replica.config().election_timeout()).await;
             pause = PAUSE_MAX.min(2 * pause);
-            let Some((local, members)) = self.newest_hashes().await else { continue };
-            let Some(suspect) = members.iter().find(|it| it.member_id == member) else { break };
-            match suspect.hash() {
-                Some(hash) if hash == local.hash => break,
+            match self.hash_beside_majority(member).await {
+                Some((theirs, right)) if theirs == right => break,
                 // A compaction makes the earlier hash useless.
-                Some(hash) if compare::outvoted(&members).contains(&member) => wrong = hash,
+                Some((theirs, right)) if theirs.span == right.span => wrong = theirs,
                 _ => {}
             }
         }
         self.replica.suspects().remove(&member);
+    }
+
+    /// The hashes of the member and of a majority at the member's revision, which this member may lack.
+    async fn hash_beside_majority(&self, member: u64) -> Option<(SpanHash, SpanHash)> {
+        let revision = self.hash_of(member, 0).await?.span.revision;
+        // The others must have applied the revision.
+        R::sleep(2 * self.replica.heartbeat()).await;
+        let peers = peer_hashes_within(&self.replica, revision, self.patience()).await;
+        let theirs = peers.iter().find(|it| it.member_id == member)?.hash()?;
+        let members = self.with_own(self.replica.hash_at(revision).await.ok(), peers);
+        Some((theirs, compare::confirmed(&members)?.hash))
+    }
+
+    async fn hash_of(&self, member: u64, revision: i64) -> Option<SpanHash> {
+        let asking = peer_hash(&self.replica, member, revision);
+        Some(R::timeout(self.patience(), asking).await.ok()??.hash)
+    }
+
+    fn patience(&self) -> Duration {
+        PAUSE_MAX * self.replica.config().election_timeout()
     }
 
     /// Raises the CORRUPT alarm, so that the member repairs itself.
@@ -101,9 +125,7 @@ impl<R: Runtime> Checker<R> {
             return;
         }
         // The member may have rejoined by now, and nothing would end a late alarm.
-        let limit = PAUSE_MAX * replica.config().election_timeout();
-        let again = R::timeout(limit, peer_hash(replica, member, revision)).await;
-        if again.ok().flatten().is_some_and(|it| it.hash == wrong) && !is_raised() {
+        if self.hash_of(member, revision).await == Some(wrong) && !is_raised() {
             self.alarm(member, revision).await;
         }
     }

@@ -51,7 +51,7 @@ pub(super) enum Verdict {
 }
 
 /// The hash of a majority of the voters. A sole voter needs a learner that agrees.
-fn confirmed(members: &[PeerHash]) -> Option<HashAnswer> {
+pub(super) fn confirmed(members: &[PeerHash]) -> Option<HashAnswer> {
     let voters = members.iter().filter(|member| member.is_voter).count();
     members.iter().filter_map(|member| member.answer).find(|answer| {
         let equal = || members.iter().filter(|member| member.hash() == Some(answer.hash));

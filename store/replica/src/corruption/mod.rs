@@ -5,6 +5,7 @@ mod compare;
 mod peer_hashes;
 mod quarantine;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use detcd_machine::{Alarm, AlarmCommand, AlarmKind, Command, Requester};
@@ -24,10 +25,10 @@ pub struct Checker<R: Runtime> {
 
 impl<R: Runtime> Checker<R> {
     /// Adds this member's hash to those of the other members.
-    fn with_own(&self, local: HashAnswer, mut peers: Vec<PeerHash>) -> Vec<PeerHash> {
+    fn with_own(&self, answer: Option<HashAnswer>, mut peers: Vec<PeerHash>) -> Vec<PeerHash> {
         let member_id = self.replica.member_id();
         let is_voter = self.replica.members().iter().any(|it| it.id == member_id && !it.is_learner);
-        peers.push(PeerHash { member_id, is_voter, answer: Some(local) });
+        peers.push(PeerHash { member_id, is_voter, answer });
         peers
     }
 
@@ -41,19 +42,23 @@ impl<R: Runtime> Checker<R> {
                 return true;
             }
         }
-        // Wrong data can make a transaction write only here. No other member then has this member's revision.
+        // A majority may lack this member's revision: others lag, or wrong data made a transaction write only here.
         let peers = peer_hashes(&self.replica, 0).await;
-        let reached = peers.iter().filter_map(|peer| Some(peer.hash()?.span.revision)).max();
-        let Some(revision) = reached.filter(|it| *it < newest.hash.span.revision) else {
-            return false;
-        };
-        let Ok(local) = self.replica.hash_at(revision).await else { return false };
-        self.is_outvoted_on(local).await
+        let reached: BTreeSet<_> =
+            peers.iter().filter_map(|peer| Some(peer.hash()?.span.revision)).collect();
+        for revision in reached.into_iter().filter(|it| *it < newest.hash.span.revision) {
+            if let Ok(local) = self.replica.hash_at(revision).await
+                && self.is_outvoted_on(local).await
+            {
+                return true;
+            }
+        }
+        false
     }
 
     async fn is_outvoted_on(&self, local: HashAnswer) -> bool {
         let peers = peer_hashes(&self.replica, local.hash.span.revision).await;
-        compare::outvoted(&self.with_own(local, peers)).contains(&self.replica.member_id())
+        compare::outvoted(&self.with_own(Some(local), peers)).contains(&self.replica.member_id())
     }
 
     /// False if a majority shares this member's data. Otherwise true if any member differs, and else `None`.
@@ -70,7 +75,7 @@ impl<R: Runtime> Checker<R> {
         // The followers must have applied the revision.
         R::sleep_until(begin + 2 * self.replica.heartbeat()).await;
         let peers = peer_hashes_within(&self.replica, local.hash.span.revision, limit).await;
-        Some((local, self.with_own(local, peers)))
+        Some((local, self.with_own(Some(local), peers)))
     }
 
     /// Compares hashes at the current revision every `interval` while this member is the leader.
@@ -94,7 +99,7 @@ impl<R: Runtime> Checker<R> {
         if let Some(mut id) = compare::damaged(own, (&before, &after), &peers) {
             // etcd blames a follower even if only the leader differs. A repair needs the right member.
             if self.replica.config().self_repair
-                && compare::outvoted(&self.with_own(before, peers)).contains(&own)
+                && compare::outvoted(&self.with_own(Some(before), peers)).contains(&own)
             {
                 id = own;
             }
@@ -126,7 +131,12 @@ impl<R: Runtime> Checker<R> {
             match compare::compaction(self.replica.member_id(), &local, &peers) {
                 Verdict::Unknown => continue,
                 Verdict::Equal => *checked = hash.span.revision,
-                Verdict::Damaged(ids) => {
+                Verdict::Damaged(mut ids) => {
+                    // etcd counts learners too, and may then blame the whole cluster. That alarm prevents every repair.
+                    let outvoted = compare::outvoted(&self.with_own(Some(local), peers));
+                    if self.replica.config().self_repair && !outvoted.is_empty() {
+                        ids = outvoted;
+                    }
                     for id in ids {
                         self.alarm(id, hash.span.revision).await;
                     }

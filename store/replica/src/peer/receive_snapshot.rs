@@ -37,7 +37,7 @@ impl<R: Runtime> PeerService<R> {
         let receiving = async {
             if member.replica.suspects().contains(&sender) {
                 return Err(Status::failed_precondition(
-                    "the leader's data differed from the majority's; restart the leader",
+                    "the leader's data differed from the majority's; stop the leader, and start it after all others",
                 ));
             }
             let writer = receive(member, &header, chunk, chunks, meters.of(sender)).await?;

@@ -63,7 +63,8 @@ async fn ask_majority<R: Runtime>(
     let Some(difference) = checker.difference().await? else { return Ok(()) };
     match checker.standing(tasks).await {
         Standing::Confirmed => Ok(()),
-        Standing::Undecided => Err(difference),
+        // The other member may have begun its repair, for which it needs this member.
+        Standing::Undecided => checker.check_at_start().await,
         Standing::Outvoted => {
             repair::request(&checker.replica, &environment.disk, Stage::Condemned).await;
             Err(difference)

@@ -17,7 +17,7 @@ use crate::dice::Dice;
 use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 11] = [
+pub(super) const EXPERIMENTS: [Experiment; 12] = [
     Experiment {
         name: "damaged blocks",
         settings: |dice| repairing(3, dice, |_| {}),
@@ -71,12 +71,13 @@ pub(super) const EXPERIMENTS: [Experiment; 11] = [
     },
     Experiment {
         name: "starts beside a wrong member",
-        settings: |dice| {
-            repairing(3, dice, |it| {
-                (it.corrupt_check_time, it.initial_corrupt_check) = (Duration::ZERO, true)
-            })
-        },
+        settings: checked_at_start,
         perform: |lab| wrong_data::wrong_member_first(lab).boxed(),
+    },
+    Experiment {
+        name: "disputes beside a lagging member",
+        settings: checked_at_start,
+        perform: |lab| wrong_data::lagging_witness(lab).boxed(),
     },
     Experiment {
         name: "snapshots of a wrong leader",
@@ -112,6 +113,12 @@ fn repairing(members: usize, dice: &mut Dice, edit: impl FnOnce(&mut Config)) ->
         it.sizes.chunk_bytes = *dice.pick(&[2 << 10, 1 << 20]);
         it.sizes.chunk_rows = *dice.pick(&[4, 1_000]);
         edit(it);
+    })
+}
+
+fn checked_at_start(dice: &mut Dice) -> ClusterConfig {
+    repairing(3, dice, |it| {
+        (it.corrupt_check_time, it.initial_corrupt_check) = (Duration::ZERO, true)
     })
 }
 

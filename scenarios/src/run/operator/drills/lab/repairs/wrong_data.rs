@@ -86,6 +86,26 @@ pub(super) async fn wrong_member_first(mut lab: Lab) -> Checked {
     put(&lab.connect(member).await?, "c", 0).await.map(drop)
 }
 
+/// Two starting members disagree at a revision that the third member lacks.
+pub(super) async fn lagging_witness(lab: Lab) -> Checked {
+    let revision = put(&lab.ready().await?, "a", 10).await?;
+    wait(COMMIT_MS).await;
+    let (wrong, cluster) = (lab.leader_among(1)?, &lab.members.cluster);
+    let (behind, current) = (wrong % 3 + 1, (wrong + 1) % 3 + 1);
+    cluster.kill(behind);
+    put(&lab.connect(wrong).await?, "b", 0).await?;
+    wait(COMMIT_MS).await;
+    let expected = lab.all_keys(wrong).await?;
+    lab.falsify(wrong, revision).await?;
+    wait(700).await;
+    cluster.kill(current);
+    cluster.restart(current);
+    wait(700).await;
+    cluster.restart(behind);
+    lab.await_replacement(wrong).await?;
+    lab.require_keys(&expected).await
+}
+
 /// Nobody knows which of two members is right, so neither is copied.
 pub(super) async fn disputed(mut lab: Lab) -> Checked {
     let revision = put(&lab.ready().await?, "a", 10).await?;
