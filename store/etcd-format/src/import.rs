@@ -151,7 +151,8 @@ impl<'a> SnapshotContent<'a> {
         Ok(String::from_utf8_lossy(&version).into_owned())
     }
 
-    fn compacted(&self) -> Result<Option<i64>, ImportError> {
+    /// The revision of the last compaction, finished or not.
+    pub fn compacted(&self) -> Result<Option<i64>, ImportError> {
         let mut compacted = None;
         for name in [&b"scheduledCompactRev"[..], b"finishedCompactRev"] {
             let Some(value) = self.get("meta", name)? else { continue };

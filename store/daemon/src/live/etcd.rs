@@ -67,10 +67,6 @@ impl<'a> RunningEtcd<'a> {
         Ok(Self { moving, place, config, gate, member, dialer, client, lock, reported })
     }
 
-    pub(super) fn has_unreliable_snapshots(&self) -> bool {
-        self.client.get().is_some_and(|client| checks::has_unreliable_snapshots(&client.version))
-    }
-
     async fn client(&self) -> Result<&Client, String> {
         let connect = || async {
             let client =
@@ -84,6 +80,10 @@ impl<'a> RunningEtcd<'a> {
 impl Etcd for RunningEtcd<'_> {
     fn snapshot(&self) -> BoxStream<'_, Result<Bytes, String>> {
         Box::pin(async { self.client().await?.snapshot().await }.try_flatten_stream())
+    }
+
+    fn has_unreliable_snapshots(&self) -> bool {
+        self.client.get().is_some_and(|client| checks::has_unreliable_snapshots(&client.version))
     }
 
     fn range(&self, request: RangeRequest) -> BoxFuture<'_, Result<RangeResponse, String>> {
@@ -147,6 +147,9 @@ fn describe(progress: Progress) -> String {
         Progress::Copying => "copying a snapshot; until the switch, you can stop this command safely".into(),
         Progress::Converting => "converting the snapshot".into(),
         Progress::Comparing => "comparing the copy with etcd".into(),
+        Progress::ReplayingLastEntry => {
+            "the copy differs; a snapshot of this release can lack its last entry, so taking that from the log".into()
+        }
         Progress::Waiting(members) => {
             let mut names: Vec<_> = members.into_iter().map(name).collect();
             names.sort();

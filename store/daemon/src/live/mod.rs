@@ -77,17 +77,7 @@ impl Move {
             let etcd =
                 RunningEtcd::new(self, place, config, gate).await.map_err(MoveError::Etcd)?;
             let (folders, ttl_min) = (place.etcd_folders(), config.lease_ttl_min());
-            let stage =
-                || live::stage::<TokioRuntime>(disk.clone(), folders.clone(), ttl_min, &etcd);
-            let index = match stage().await {
-                Err(error @ MoveError::Differs(_)) if etcd.has_unreliable_snapshots() => {
-                    say(&format!(
-                        "{error}; a snapshot of this release can lack an entry, so trying another"
-                    ));
-                    stage().await?
-                }
-                staged => staged?,
-            };
+            let index = live::stage::<TokioRuntime>(disk.clone(), folders, ttl_min, &etcd).await?;
             // `etcd` holds the lock on etcd's database, until its files are out of reach.
             place.prepare(disk, config).await.map_err(MoveError::Etcd)?;
             Ok(index)

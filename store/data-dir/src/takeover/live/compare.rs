@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -24,7 +25,7 @@ use crate::takeover::Folders;
 const ATTEMPTS: usize = 3;
 /// By default, etcd commits its database twice in this time.
 const ATTEMPT_PAUSE: Duration = Duration::from_millis(200);
-/// This many keys of as many recent revisions are compared.
+/// A sample has at most this many keys, from as many revisions.
 const SAMPLE: usize = 200;
 /// etcd may be slow after it has sent a snapshot.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -35,19 +36,23 @@ pub(super) async fn compare<R: Runtime>(
     etcd: &dyn Etcd,
 ) -> Result<(), MoveError> {
     etcd.report(Progress::Comparing);
-    let (own, theirs) =
-        (fold(standby, 0, hasher(), RowHasher::take).await?.finish(), standby.snapshot_hash);
+    let snapshot_revision = standby.state.with_machine(Machine::revision);
+    let (own, theirs) = (
+        fold(standby, 0..=snapshot_revision, hasher(), RowHasher::take).await?.finish(),
+        standby.snapshot_hash,
+    );
     if own != theirs {
         return Err(MoveError::Differs(format!("its hash: {own} instead of {theirs}")));
     }
     // The metadata comes first: an idle etcd does not store its applied index, so the standby must not pass it.
     let mut has_metadata = false;
-    let mut problem = MoveError::Differs("its leases, users, roles or alarms".to_owned());
+    let mut problem =
+        MoveError::Differs("its leases, users, roles, alarms or compacted revision".to_owned());
     for _ in 0..ATTEMPTS {
         has_metadata = has_metadata || has_same_metadata(standby, folders, etcd).await?;
         if has_metadata {
             advance(standby, etcd, |_| false).await?;
-            match compare_keys(standby, etcd).await {
+            match compare_keys(standby, snapshot_revision, etcd).await {
                 Ok(()) => return Ok(()),
                 Err(error) => problem = error,
             }
@@ -71,15 +76,15 @@ fn hasher() -> RowHasher {
     RowHasher::new(-1, Vec::new())
 }
 
-/// Passes the standby's rows from the revision `first` on to `take`.
+/// Passes the standby's rows in `revisions` to `take`.
 async fn fold<R: Runtime, T: Send + 'static>(
     standby: &Standby<R>,
-    first: i64,
+    revisions: RangeInclusive<i64>,
     mut target: T,
     take: fn(&mut T, Revision, RowRef<'_>),
 ) -> Result<T, MoveError> {
-    let end = Revision { main: standby.state.with_machine(Machine::revision) + 1, sub: 0 };
-    let mut next = Some(Revision { main: first.max(0), sub: 0 });
+    let end = Revision { main: revisions.end() + 1, sub: 0 };
+    let mut next = Some(Revision { main: *revisions.start(), sub: 0 });
     while let Some(from) = next {
         (target, next) = standby.state.storage().fold(from, end, target, take).await?;
     }
@@ -91,25 +96,37 @@ async fn has_same_metadata<R: Runtime>(
     folders: &Folders,
     etcd: &dyn Etcd,
 ) -> Result<bool, MoveError> {
-    let (applied, digest) = glance::<R, _>(folders, stored_metadata).await?;
+    let (applied, digest, compacted) = glance::<R, _>(folders, stored_metadata).await?;
     advance(standby, etcd, |standby| standby.state.applied_index() >= applied).await?;
-    Ok(standby.state.with_machine(Machine::metadata_digest) == digest)
+    let own = standby.state.with_machine(|it| (it.metadata_digest(), it.compact_revision().max(0)));
+    Ok(own == (digest, compacted))
 }
 
-fn stored_metadata(content: &SnapshotContent<'_>) -> Result<(u64, u64), ImportError> {
+fn stored_metadata(content: &SnapshotContent<'_>) -> Result<(u64, u64, i64), ImportError> {
     let (applied, state) = (content.membership()?.applied, content.state_without_keys()?);
-    Ok((applied, Restorer::new(state.into_meta())?.finish()?.metadata_digest()))
+    let digest = Restorer::new(state.into_meta())?.finish()?.metadata_digest();
+    Ok((applied, digest, content.compacted()?.unwrap_or(0)))
 }
 
-/// Compares the number of keys, and the keys that have changed last.
-async fn compare_keys<R: Runtime>(standby: &Standby<R>, etcd: &dyn Etcd) -> Result<(), MoveError> {
+/// Compares the number of keys, and the keys that have changed first and last since the snapshot.
+///
+/// If the snapshot lacks a write, a competing transaction can succeed in its place. Only the first keys differ then.
+async fn compare_keys<R: Runtime>(
+    standby: &Standby<R>,
+    snapshot_revision: i64,
+    etcd: &dyn Etcd,
+) -> Result<(), MoveError> {
     let revision = standby.state.with_machine(Machine::revision);
     let note = |keys: &mut BTreeSet<Bytes>, _, row: RowRef<'_>| {
         if keys.len() < SAMPLE {
             keys.insert(Bytes::copy_from_slice(row.key));
         }
     };
-    let keys = fold(standby, revision + 1 - SAMPLE as i64, BTreeSet::new(), note).await?;
+    let mut keys = BTreeSet::new();
+    for before in [snapshot_revision, (revision - SAMPLE as i64).max(0)] {
+        let revisions = before + 1..=revision.min(before + SAMPLE as i64);
+        keys.extend(fold(standby, revisions, BTreeSet::new(), note).await?);
+    }
     let mut requests = Vec::from_iter(keys.into_iter().map(RangeRequest::key));
     requests.push(RangeRequest { count_only: true, ..RangeRequest::all() });
     for request in requests {
@@ -137,11 +154,19 @@ async fn advance<R: Runtime>(
     etcd: &dyn Etcd,
     is_there: impl Fn(&Standby<R>) -> bool,
 ) -> Result<(), MoveError> {
-    let mark = Signal::Mark(R::random_u64());
+    let mark_present = || async {
+        let mark = Signal::Mark(R::random_u64());
+        publish::<R>(etcd, mark, PATIENCE).await.map(|revision| (mark, revision))
+    };
     // The first write may find that its token or its connection has ended during the conversion.
-    if publish::<R>(etcd, mark, PATIENCE).await.is_err() {
-        publish::<R>(etcd, mark, PATIENCE).await.map_err(MoveError::Etcd)?;
+    let (mark, revision) = match mark_present().await {
+        Ok(marked) => marked,
+        Err(_) => mark_present().await.map_err(MoveError::Etcd)?,
+    };
+    while !is_there(standby) {
+        if standby.apply_next().await? == Some(mark) {
+            return standby.require_revision(revision);
+        }
     }
-    while !is_there(standby) && standby.apply_next().await? != Some(mark) {}
     Ok(())
 }

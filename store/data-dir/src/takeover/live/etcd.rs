@@ -9,6 +9,8 @@ use futures_util::stream::BoxStream;
 /// Every call must reach the member that is being moved. An error is a message for the operator.
 pub trait Etcd: Send + Sync {
     fn snapshot(&self) -> BoxStream<'_, Result<Bytes, String>>;
+    /// Whether a snapshot can lack the changes of its last applied entry.
+    fn has_unreliable_snapshots(&self) -> bool;
     fn range(&self, request: RangeRequest) -> BoxFuture<'_, Result<RangeResponse, String>>;
     /// Deletes a key, and returns the revision in the response.
     fn delete(&self, key: Bytes) -> BoxFuture<'_, Result<i64, String>>;
@@ -25,6 +27,8 @@ pub enum Progress {
     Copying,
     Converting,
     Comparing,
+    /// The copy differs, so the conversion starts again one entry earlier.
+    ReplayingLastEntry,
     /// This member is ready, but the listed ones are not.
     Waiting(Vec<FileMember>),
     /// This member is not ready at the moment, for the given reason.

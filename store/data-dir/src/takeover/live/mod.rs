@@ -8,6 +8,7 @@ mod compare;
 mod etcd;
 mod roll_call;
 mod signal;
+mod snapshot;
 mod standby;
 mod tail;
 
@@ -20,6 +21,7 @@ use detcd_runtime::{Disk, Runtime};
 use detcd_state::LoadedIndex;
 use futures_util::future::{BoxFuture, join};
 
+use self::snapshot::Snapshot;
 use self::standby::Standby;
 use super::staging::{self, Staging};
 use super::{Folders, TakeoverError, begin_log, end_log};
@@ -75,9 +77,19 @@ pub fn stage<R: Runtime>(
         R::blocking(move || discard(&*old)).await?;
         roll_call::refuse_if_left_behind::<R>(&folders, etcd).await?;
         let staged: Arc<dyn Disk> = Arc::new(Staging { disk: disk.clone() });
-        let mut standby = Standby::<R>::create(&staged, &folders, lease_ttl_min, etcd).await?;
+        let mut snapshot = Snapshot::download::<R>(staged.clone(), etcd).await?;
+        let mut standby = match verified::<R>(&snapshot, &folders, lease_ttl_min, etcd).await {
+            // Another snapshot is no remedy: under load, it often lacks an entry too.
+            Err(MoveError::Differs(_)) if etcd.has_unreliable_snapshots() => {
+                etcd.report(Progress::ReplayingLastEntry);
+                snapshot.remove_conversion::<R>().await?;
+                snapshot.lacks_last_entry = true;
+                verified(&snapshot, &folders, lease_ttl_min, etcd).await?
+            }
+            standby => standby?,
+        };
         let agreed = async {
-            compare::compare(&mut standby, &folders, etcd).await?;
+            snapshot.remove::<R>().await?;
             roll_call::until_switch(&mut standby, etcd).await
         };
         if let Err(error) = agreed.await {
@@ -88,6 +100,22 @@ pub fn stage<R: Runtime>(
         R::blocking(move || staging::complete(&*disk)).await?;
         Ok(index)
     })
+}
+
+/// Converts the snapshot, and compares the result with etcd.
+async fn verified<R: Runtime>(
+    snapshot: &Snapshot,
+    folders: &Folders,
+    lease_ttl_min: i64,
+    etcd: &dyn Etcd,
+) -> Result<Standby<R>, MoveError> {
+    etcd.report(Progress::Converting);
+    let mut standby = Standby::create(snapshot, folders, lease_ttl_min).await?;
+    if let Err(error) = compare::compare(&mut standby, folders, etcd).await {
+        standby.state.storage().stop().await;
+        return Err(error);
+    }
+    Ok(standby)
 }
 
 /// Removes the files of an unfinished [`stage`]. This blocks the thread.

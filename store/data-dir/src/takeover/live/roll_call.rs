@@ -94,10 +94,7 @@ impl<R: Runtime> RollCall<'_, R> {
                 return Ok(());
             }
         }
-        match self.standby.state.with_machine(Machine::revision) {
-            own if own == revision => Ok(()),
-            own => Err(MoveError::Differs(format!("its revision: {own} instead of {revision}"))),
-        }
+        self.standby.require_revision(revision)
     }
 
     async fn listen(&mut self, time: Duration) -> Result<(), MoveError> {

@@ -5,30 +5,26 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use detcd_api::raftpb::{Entry, EntryType, HardState};
-use detcd_etcd_format::SnapshotContent;
 use detcd_etcd_format::log::EtcdLog;
+use detcd_etcd_format::{FileMembership, SnapshotContent};
 use detcd_machine::{Command, Machine};
 use detcd_raft::{LogId, codec};
-use detcd_runtime::{Disk, File, Runtime};
+use detcd_runtime::Runtime;
 use detcd_state::{State, Step};
 use detcd_storage::{self as storage, Storage};
 use detcd_wal as wal;
-use futures_util::TryStreamExt as _;
 use openraft::vote::leader_id_std::CommittedLeaderId;
 use openraft_rt::{Instant, Select2, Watch};
 
+use super::snapshot::Snapshot;
 use super::tail::Tail;
-use super::{Etcd, MoveError, Progress, Signal, compare};
+use super::{MoveError, Signal, compare};
 use crate::takeover::cross_check::{self, Stored};
 use crate::takeover::members::Members;
-use crate::takeover::source::DatabaseFile;
 use crate::takeover::{
     Folders, RaftState, TakeoverError, convert_entry, last_applied, request, write_database,
 };
 
-const SNAPSHOT_FILE: &str = "etcd-snapshot";
-/// One large sync would stall etcd's writes on the same disk.
-const SYNC_BYTES: usize = 16 << 20;
 const POLL: Duration = Duration::from_millis(10);
 /// How long an entry that etcd has applied may be missing from its log.
 const LOG_PATIENCE: Duration = Duration::from_secs(30);
@@ -45,31 +41,26 @@ pub(super) struct Standby<R: Runtime> {
 
 impl<R: Runtime> Standby<R> {
     pub(super) async fn create(
-        disk: &Arc<dyn Disk>,
+        snapshot: &Snapshot,
         folders: &Folders,
         lease_ttl_min: i64,
-        etcd: &dyn Etcd,
     ) -> Result<Self, MoveError> {
-        etcd.report(Progress::Copying);
-        let snapshot = Arc::new(DatabaseFile(download::<R>(disk.clone(), etcd).await?));
-        etcd.report(Progress::Converting);
-        let file = snapshot.clone();
-        let stored = R::blocking(move || SnapshotContent::open(&*file)?.membership()).await?;
+        let file = snapshot.file.clone();
+        let mut stored = R::blocking(move || SnapshotContent::open(&*file)?.membership()).await?;
+        stored.applied = stored.applied.saturating_sub(snapshot.lacks_last_entry.into());
         let mut tail = Tail::new(folders.clone(), stored.applied);
         tail.read::<R>().await?;
         let owner = tail.log.owner()?;
         let (cluster_id, member_id) = (owner.cluster_id, owner.node_id);
-        let target = disk.clone();
-        let folders = folders.clone();
+        let (disk, snapshot, folders) = (snapshot.disk.clone(), snapshot.clone(), folders.clone());
         let (converted, tail) =
-            R::blocking(move || (convert(&*target, &snapshot, &folders, &tail), tail)).await;
+            R::blocking(move || (convert(&snapshot, stored, &folders, &tail), tail)).await;
         let (members, snapshot_hash) = converted?;
         // Commits need not wait for a log: a crash discards this database.
         let (_, durable) = R::Watch::channel(Some(u64::MAX));
         let identity = storage::Identity { cluster_id, member_id };
         let (storage, _) =
-            Storage::<R>::open(disk.clone(), identity, storage::Options::default(), durable)
-                .await?;
+            Storage::<R>::open(disk, identity, storage::Options::default(), durable).await?;
         let state = State::restore(storage).await?;
         let owner = wal::Identity { cluster_id, member_id };
         Ok(Self {
@@ -119,6 +110,13 @@ impl<R: Runtime> Standby<R> {
         })
     }
 
+    pub(super) fn require_revision(&self, revision: i64) -> Result<(), MoveError> {
+        match self.state.with_machine(Machine::revision) {
+            own if own == revision => Ok(()),
+            own => Err(MoveError::Differs(format!("its revision: {own} instead of {revision}"))),
+        }
+    }
+
     /// Removes the compacted rows. This never runs beside a switch, because the index and the rows differ meanwhile.
     pub(super) async fn compact(&mut self) -> Result<(), MoveError> {
         let done = self.state.compacted(self.state.with_machine(Machine::compact_revision));
@@ -141,36 +139,15 @@ impl<R: Runtime> Standby<R> {
     }
 }
 
-async fn download<R: Runtime>(
-    disk: Arc<dyn Disk>,
-    etcd: &dyn Etcd,
-) -> Result<Arc<dyn File>, MoveError> {
-    let file = R::blocking(move || disk.open(SNAPSHOT_FILE, true)).await?;
-    let (mut pieces, mut written, mut is_complete) = (etcd.snapshot(), 0, false);
-    while !is_complete {
-        let mut batch = Vec::new();
-        while !is_complete && batch.len() < SYNC_BYTES {
-            match pieces.try_next().await.map_err(MoveError::Etcd)? {
-                Some(piece) => batch.extend_from_slice(&piece),
-                None => is_complete = true,
-            }
-        }
-        let (file, offset) = (file.clone(), written);
-        written += batch.len() as u64;
-        R::blocking(move || file.write_at(offset, &batch).and_then(|()| file.sync())).await?;
-    }
-    Ok(file)
-}
-
-/// Replaces the snapshot by a database, and returns the members and the snapshot's hash.
+/// Writes the database, and returns the members and the snapshot's hash.
 fn convert(
-    disk: &dyn Disk,
-    snapshot: &DatabaseFile,
+    snapshot: &Snapshot,
+    stored: FileMembership,
     folders: &Folders,
     tail: &Tail,
 ) -> Result<(Members, u32), TakeoverError> {
-    let content = SnapshotContent::open(snapshot)?;
-    let (stored, conf_state) = (content.membership()?, content.conf_state()?);
+    let content = SnapshotContent::open(&*snapshot.file)?;
+    let conf_state = content.conf_state()?;
     let term = tail.log.applied_term().or(stored.term).filter(|_| stored.applied > 0);
     let term = term.ok_or(TakeoverError::NeverStarted)?;
     let database = Stored { membership: &stored, conf_state: conf_state.as_ref() };
@@ -179,8 +156,6 @@ fn convert(
     let log = EtcdLog { owner: tail.log.owner()?, ..EtcdLog::default() };
     let is_alone = members.voting().ids().eq([&log.owner.node_id]);
     let raft = RaftState { stored, log, members, last_applied, entries: Vec::new(), is_alone };
-    write_database(disk, &content, &raft)?;
-    let hash = compare::snapshot_hash(&content)?;
-    disk.remove(SNAPSHOT_FILE)?;
-    Ok((raft.members, hash))
+    write_database(&*snapshot.disk, &content, &raft)?;
+    Ok((raft.members, compare::snapshot_hash(&content)?))
 }

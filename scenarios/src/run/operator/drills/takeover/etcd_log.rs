@@ -44,7 +44,7 @@ impl Ending {
         dice: &mut Dice,
     ) -> Vec<(String, Vec<u8>)> {
         let Self { applied, term, leader, .. } = *self;
-        let mut log = self.applied_log(node_id, dice);
+        let mut log = self.applied_log(node_id, &Entry::default(), dice);
         let (blank, length) = (Entry::default(), self.tail.len() as u64);
         let abandoned = abandoned();
         // The former leader had appended these entries alone.
@@ -78,10 +78,10 @@ impl Ending {
     }
 
     /// The log up to the entry `applied`.
-    pub(super) fn applied_log(&self, node_id: u64, dice: &mut Dice) -> Log {
+    pub(super) fn applied_log(&self, node_id: u64, last: &Entry, dice: &mut Dice) -> Log {
         let Self { applied, term, .. } = *self;
         let mut log = self.past(Metadata { node_id, cluster_id: self.cluster_id }, dice);
-        log.entry(term, applied, &Entry::default());
+        log.entry(term, applied, last);
         if dice.percent(50) {
             log.record(SNAPSHOT, &self.snapshot(applied, dice));
         }

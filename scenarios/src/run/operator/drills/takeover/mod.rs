@@ -47,7 +47,7 @@ impl Instructor {
         let stored = stored.map_err(|error| Trouble::Violation(format!("a snapshot: {error}")))?;
         // An automatic compaction would change the hashes without an entry in the tail.
         let is_live = self.plan.auto_compaction.is_zero() && self.dice.percent(50);
-        let tail = self.draw_tail(source, !is_live).await?;
+        let tail = self.draw_tail(source, is_live).await?;
         let committed = tail.surely_committed();
         let (order, quorum) = (self.shuffled(), self.members.count() / 2 + 1);
         let ids = order.iter().map(|member| self.members.id(*member).ok_or(Trouble::Unsuitable));

@@ -74,8 +74,9 @@ impl Member {
 impl Cluster {
     /// `disks` are in the order of `ending.voters`.
     pub(super) fn new(ending: Ending, tail: Tail, disks: Vec<Mount>, mut dice: Dice) -> Self {
+        let last = tail.missing_in_snapshot.clone().unwrap_or_default();
         let members = ending.voters.iter().zip(disks).map(|(id, disk)| {
-            let log = ending.applied_log(*id, &mut dice);
+            let log = ending.applied_log(*id, &last, &mut dice);
             Member {
                 disk,
                 log,
@@ -233,6 +234,10 @@ impl Etcd for RunningEtcd {
         Box::pin(stream::iter(
             self.snapshot.chunks(32 << 10).map(|it| Ok(self.snapshot.slice_ref(it))),
         ))
+    }
+
+    fn has_unreliable_snapshots(&self) -> bool {
+        self.cluster.lock().tail.missing_in_snapshot.is_some()
     }
 
     fn range(&self, request: RangeRequest) -> BoxFuture<'_, Result<RangeResponse, String>> {

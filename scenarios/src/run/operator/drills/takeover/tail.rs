@@ -41,6 +41,8 @@ const FIXED_TTL: i64 = 3_600;
 const FIXED_HASH: &str = "aGFzaA==";
 /// A learner that never starts.
 const LEARNER: u64 = 7;
+/// More revisions than a live takeover samples.
+const MANY_REVISIONS: usize = 210;
 
 /// The entries, and the state and keys before each entry and after the last one.
 pub(super) struct Tail {
@@ -49,6 +51,8 @@ pub(super) struct Tail {
     pub(super) keys: Vec<RangeResponse>,
     /// The live cluster did not run the entries before this index, so only the state after all of them is known.
     pub(super) settled: usize,
+    /// The snapshot claims to include this entry, but does not (etcd issue 13766). It precedes `entries`.
+    pub(super) missing_in_snapshot: Option<Entry>,
 }
 
 impl Tail {
@@ -82,15 +86,15 @@ impl Instructor {
         Ok(())
     }
 
-    pub(super) async fn draw_tail(
-        &mut self,
-        member: usize,
-        changes_members: bool,
-    ) -> Checked<Tail> {
+    pub(super) async fn draw_tail(&mut self, member: usize, is_live: bool) -> Checked<Tail> {
         let channel = self.channel(member).await?;
         let connection = Connection::new(channel, Protocol::default());
         let (states, keys) = (vec![self.state(member).await?], vec![self.all_keys(member).await?]);
-        let mut tail = Tail { entries: Vec::new(), states, keys, settled: 0 };
+        let mut tail =
+            Tail { entries: Vec::new(), states, keys, settled: 0, missing_in_snapshot: None };
+        if is_live && self.dice.percent(40) && !tail.states[0].contains(", alarm") {
+            tail = self.begin_with_missing_entry(member).await?;
+        }
         // These entries would fail under NOSPACE, or if users already exist.
         if self.dice.percent(40)
             && !tail.states[0].contains(", user")
@@ -105,7 +109,7 @@ impl Instructor {
         ]
         .into_iter();
         for _ in 0..self.dice.below(40) {
-            let entry = match changes_members && self.dice.percent(5) {
+            let entry = match !is_live && self.dice.percent(5) {
                 true => changes.next().map(change_learner),
                 false => self.execute(member, &connection).await?,
             };
@@ -116,6 +120,40 @@ impl Instructor {
             }
         }
         Ok(tail)
+    }
+
+    /// The missing entry creates a key. A competing entry may follow, which hides the loss from the revision.
+    async fn begin_with_missing_entry(&mut self, member: usize) -> Checked<Tail> {
+        let put = |key: &'static str, value: &'static str| TxnRequest {
+            success: vec![RequestOp {
+                request: Some(request_op::Request::RequestPut(PutRequest::new(key, value))),
+            }],
+            ..Default::default()
+        };
+        let create = |value| TxnRequest {
+            compare: vec![Compare {
+                key: "lock".into(),
+                target_union: Some(compare::TargetUnion::Version(0)),
+                ..Default::default()
+            }],
+            ..put("lock", value)
+        };
+        let mut requests = vec![create("winner")];
+        if self.dice.percent(50) {
+            requests.push(create("loser"));
+            requests.extend(vec![put("later", ""); MANY_REVISIONS]);
+        }
+        let (mut kv, mut entries) = (self.connect(member).await?.kv(), Vec::new());
+        for txn in requests {
+            accepted("a transaction", answer(kv.txn(txn.clone())).await)?;
+            let data =
+                InternalRaftRequest { txn: Some(txn), ..Default::default() }.encode_to_vec().into();
+            entries.push(Entry { data, ..Default::default() });
+        }
+        let states = vec![self.state(member).await?; entries.len()];
+        let keys = vec![self.all_keys(member).await?; entries.len()];
+        let missing_in_snapshot = Some(entries.remove(0));
+        Ok(Tail { settled: entries.len(), entries, states, keys, missing_in_snapshot })
     }
 
     /// Adds entries that enable authentication, put keys as several users, and disable it again. etcd checks
