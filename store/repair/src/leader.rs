@@ -7,22 +7,20 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
 use detcd_api::peer;
-use detcd_api::peer::repair_client::RepairClient;
 use detcd_machine::{AlarmCommand, Command, Requester};
 use detcd_raft::peers::Purpose;
-use detcd_raft::{MemberNode, Raft, snapshot_chunks};
+use detcd_raft::{Raft, snapshot_chunks};
 use detcd_replica::corruption::Checker;
 use detcd_replica::{Member, Replica};
 use detcd_runtime::Runtime;
 use detcd_telemetry::throttle::Throttle;
-use detcd_transport::Channel;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use openraft_rt::{Instant, WatchReceiver};
-use tonic::{Code, Status};
+use tonic::Code;
 
+use crate::calls::{client, condition};
 use crate::divergence::{alarm_for, is_in_doubt};
-use crate::service::client_on;
 
 /// A transfer may fail only at its end, so the pause after a failure doubles up to this many election timeouts.
 const PAUSE_MAX: u32 = 8;
@@ -123,29 +121,6 @@ async fn check_hashes<R: Runtime>(
     // Each comparison makes all members read their data.
     R::sleep(4 * begin.elapsed()).await;
     Err("the other members have different data; see `detcdctl endpoint hashkv --cluster`".into())
-}
-
-/// Uses the connection of the heartbeats. If an earlier process of the member still has it, that process answers.
-async fn condition<R: Runtime>(
-    replica: &Replica<R>,
-    member: &Member,
-) -> Result<peer::ConditionReply, Status> {
-    let request =
-        peer::ConditionRequest { cluster_id: replica.peers().cluster_id(), recipient: member.id };
-    let asking =
-        async { client(replica, member, Purpose::Control).await?.condition(request).await };
-    let reply = R::timeout(2 * replica.config().election_timeout(), asking).await;
-    Ok(reply.map_err(|_| Status::deadline_exceeded("no answer"))??.into_inner())
-}
-
-async fn client<R: Runtime>(
-    replica: &Replica<R>,
-    member: &Member,
-    purpose: Purpose,
-) -> Result<RepairClient<Channel>, Status> {
-    let node = MemberNode { peer_urls: member.peer_urls.clone(), awaits_vote: false };
-    let channel = replica.peers().channel(member.id, &node, purpose).await;
-    channel.map(client_on).map_err(|error| Status::unavailable(error.to_string()))
 }
 
 fn text(error: impl ToString) -> String {

@@ -13,6 +13,7 @@
 //! barrier. So the snapshot has every acknowledged entry that can still be committed. A candidate with a forgotten
 //! vote lacks the barrier. It needs a vote from that quorum, and cannot get one for a later term than the barrier's.
 
+mod calls;
 mod divergence;
 mod leader;
 mod marker;
@@ -24,6 +25,7 @@ mod wait;
 
 use detcd_config::Config;
 
+pub use self::calls::all_wait;
 pub use self::divergence::outvoted;
 pub use self::leader::serve_rejoins;
 pub use self::marker::{Marker, Stage, request};

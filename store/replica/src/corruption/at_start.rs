@@ -22,14 +22,21 @@ pub enum Standing {
     Undecided,
 }
 
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Difference {
+    /// The members with other data.
+    pub members: Vec<u64>,
+    pub message: String,
+}
+
 impl<R: Runtime> Checker<R> {
     /// Fails at any [difference](Self::difference), as in etcd.
     pub async fn check_at_start(&self) -> Result<(), String> {
-        self.difference().await?.map_or(Ok(()), Err)
+        self.difference().await?.map_or(Ok(()), |it| Err(it.message))
     }
 
     /// Describes which members have other data than this member. Members that do not answer are skipped.
-    pub async fn difference(&self) -> Result<Option<String>, String> {
+    pub async fn difference(&self) -> Result<Option<Difference>, String> {
         let local = self.replica.hash_at(0).await.map_err(|error| error.to_string())?;
         let peers = peer_hashes(&self.replica, local.hash.span.revision).await;
         let unequal = compare::unequal(&local, &peers);
@@ -42,12 +49,13 @@ impl<R: Runtime> Checker<R> {
             return Ok(None);
         }
         let (id, peers) = (self.replica.member_id(), names(&unequal));
-        Ok(Some(format!(
+        let message = format!(
             "{id:x} found data inconsistency with peers: at revision {}, the data differs from that of {peers}; \
              compare the members with `detcdctl endpoint hashkv --cluster`, then remove the damaged member and add \
              it anew",
             local.hash.span.revision
-        )))
+        );
+        Ok(Some(Difference { members: unequal, message }))
     }
 
     /// Waits at least ten election timeouts for a majority, because other members may still be starting.

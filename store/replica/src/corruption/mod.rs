@@ -13,7 +13,7 @@ use detcd_runtime::Runtime;
 use detcd_state::HashAnswer;
 use openraft_rt::Instant as _;
 
-pub use self::at_start::Standing;
+pub use self::at_start::{Difference, Standing};
 use self::compare::Verdict;
 use self::peer_hashes::{PeerHash, peer_hashes, peer_hashes_within};
 pub(crate) use self::quarantine::Quarantine;

@@ -63,11 +63,14 @@ async fn ask_majority<R: Runtime>(
     let Some(difference) = checker.difference().await? else { return Ok(()) };
     match checker.standing(tasks).await {
         Standing::Confirmed => Ok(()),
-        // The other member may have begun its repair, for which it needs this member.
-        Standing::Undecided => checker.check_at_start().await,
+        // The opponents need this member for their repair. Their mere silence decides nothing.
+        Standing::Undecided if repair::all_wait(&checker.replica, &difference.members).await => {
+            checker.check_at_start().await
+        }
+        Standing::Undecided => Err(difference.message),
         Standing::Outvoted => {
             repair::request(&checker.replica, &environment.disk, Stage::Condemned).await;
-            Err(difference)
+            Err(difference.message)
         }
     }
 }

@@ -3,6 +3,7 @@
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::compare::{CompareTarget, TargetUnion};
 use detcd_api::etcdserverpb::*;
+use futures_util::future::try_join_all;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
@@ -87,7 +88,8 @@ pub(super) async fn wrong_member_first(mut lab: Lab) -> Checked {
 }
 
 /// Two starting members disagree at a revision that the third member lacks.
-pub(super) async fn lagging_witness(lab: Lab) -> Checked {
+pub(super) async fn lagging_witness(mut lab: Lab) -> Checked {
+    let stays_down = lab.dice.percent(40);
     let revision = put(&lab.ready().await?, "a", 10).await?;
     wait(COMMIT_MS).await;
     let (wrong, cluster) = (lab.leader_among(1)?, &lab.members.cluster);
@@ -100,6 +102,12 @@ pub(super) async fn lagging_witness(lab: Lab) -> Checked {
     wait(700).await;
     cluster.kill(current);
     cluster.restart(current);
+    if stays_down {
+        // The exit of one member must not decide the dispute for the other.
+        let exits =
+            [wrong, current].map(|it| lab.await_refusal(it, "no witness", "data inconsistency"));
+        return try_join_all(exits).await.map(drop);
+    }
     wait(700).await;
     cluster.restart(behind);
     lab.await_replacement(wrong).await?;
