@@ -147,9 +147,9 @@ fn describe(progress: Progress) -> String {
         Progress::Copying => "copying a snapshot; until the switch, you can stop this command safely".into(),
         Progress::Converting => "converting the snapshot".into(),
         Progress::Comparing => "comparing the copy with etcd".into(),
-        Progress::ReplayingLastEntry => {
-            "the copy differs; a snapshot of this release can lack its last entry, so taking that from the log".into()
-        }
+        Progress::ReplayingLastEntry(difference) => format!(
+            "the copy differs in {difference}; a snapshot of this release can lack its last entry, so replaying it"
+        ),
         Progress::Waiting(members) => {
             let mut names: Vec<_> = members.into_iter().map(name).collect();
             names.sort();

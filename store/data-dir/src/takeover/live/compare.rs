@@ -53,8 +53,8 @@ pub(super) async fn compare<R: Runtime>(
         if has_metadata {
             advance(standby, etcd, |_| false).await?;
             match compare_keys(standby, snapshot_revision, etcd).await {
-                Ok(()) => return Ok(()),
-                Err(error) => problem = error,
+                Err(error @ MoveError::Etcd(_)) => problem = error,
+                verdict => return verdict,
             }
         }
         R::sleep(ATTEMPT_PAUSE).await;
@@ -97,9 +97,16 @@ async fn has_same_metadata<R: Runtime>(
     etcd: &dyn Etcd,
 ) -> Result<bool, MoveError> {
     let (applied, digest, compacted) = glance::<R, _>(folders, stored_metadata).await?;
-    advance(standby, etcd, |standby| standby.state.applied_index() >= applied).await?;
-    let own = standby.state.with_machine(|it| (it.metadata_digest(), it.compact_revision().max(0)));
-    Ok(own == (digest, compacted))
+    // The database can lack its last entry, like a snapshot.
+    for index in applied.saturating_sub(etcd.has_unreliable_snapshots().into())..=applied {
+        advance(standby, etcd, |standby| standby.state.applied_index() >= index).await?;
+        let own =
+            standby.state.with_machine(|it| (it.metadata_digest(), it.compact_revision().max(0)));
+        if own == (digest, compacted) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn stored_metadata(content: &SnapshotContent<'_>) -> Result<(u64, u64, i64), ImportError> {
@@ -110,26 +117,28 @@ fn stored_metadata(content: &SnapshotContent<'_>) -> Result<(u64, u64, i64), Imp
 
 /// Compares the number of keys, and the keys that have changed first and last since the snapshot.
 ///
-/// If the snapshot lacks a write, a competing transaction can succeed in its place. Only the first keys differ then.
+/// If the snapshot lacks a write, a competing transaction can succeed in its place. Later writes can hide that, so the
+/// first keys are read at the earliest revision that is left.
 async fn compare_keys<R: Runtime>(
     standby: &Standby<R>,
     snapshot_revision: i64,
     etcd: &dyn Etcd,
 ) -> Result<(), MoveError> {
-    let revision = standby.state.with_machine(Machine::revision);
+    let (newest, compacted) =
+        standby.state.with_machine(|it| (it.revision(), it.compact_revision()));
+    let earliest = (snapshot_revision + 1).max(compacted).min(newest);
     let note = |keys: &mut BTreeSet<Bytes>, _, row: RowRef<'_>| {
         if keys.len() < SAMPLE {
             keys.insert(Bytes::copy_from_slice(row.key));
         }
     };
-    let mut keys = BTreeSet::new();
-    for before in [snapshot_revision, (revision - SAMPLE as i64).max(0)] {
-        let revisions = before + 1..=revision.min(before + SAMPLE as i64);
-        keys.extend(fold(standby, revisions, BTreeSet::new(), note).await?);
+    let mut requests = vec![(newest, RangeRequest { count_only: true, ..RangeRequest::all() })];
+    for (before, at) in [(snapshot_revision, earliest), ((newest - SAMPLE as i64).max(0), newest)] {
+        let revisions = before + 1..=newest.min(before + SAMPLE as i64);
+        let keys = fold(standby, revisions, BTreeSet::new(), note).await?;
+        requests.extend(keys.into_iter().map(|key| (at, RangeRequest::key(key))));
     }
-    let mut requests = Vec::from_iter(keys.into_iter().map(RangeRequest::key));
-    requests.push(RangeRequest { count_only: true, ..RangeRequest::all() });
-    for request in requests {
+    for (revision, request) in requests {
         let request = RangeRequest { revision, serializable: true, ..request };
         let range = detcd_convert::range(request.clone());
         let own = standby.state.range(&range).await.map_err(io::Error::other)?;
@@ -139,10 +148,7 @@ async fn compare_keys<R: Runtime>(
         if own.count != theirs.count
             || !theirs.kvs.iter().flat_map(|it| it.encode_to_vec()).eq(value)
         {
-            return Err(MoveError::Differs(format!(
-                "its keys at revision {revision}; `etcdctl endpoint hashkv --cluster` compares etcd's members, but \
-                 stalls their writes"
-            )));
+            return Err(MoveError::Differs(format!("its keys at revision {revision}")));
         }
     }
     Ok(())

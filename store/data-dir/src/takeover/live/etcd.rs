@@ -27,8 +27,8 @@ pub enum Progress {
     Copying,
     Converting,
     Comparing,
-    /// The copy differs, so the conversion starts again one entry earlier.
-    ReplayingLastEntry,
+    /// The copy differs as described, so the conversion starts again one entry earlier.
+    ReplayingLastEntry(String),
     /// This member is ready, but the listed ones are not.
     Waiting(Vec<FileMember>),
     /// This member is not ready at the moment, for the given reason.

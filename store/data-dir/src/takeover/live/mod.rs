@@ -44,7 +44,10 @@ pub enum MoveError {
          --max-wals"
     )]
     Overtaken(LogError),
-    #[error("the copy differs from etcd in {0}")]
+    #[error(
+        "the copy differs from etcd in {0}; `etcdctl endpoint hashkv --cluster` compares etcd's members, but stalls \
+         their writes"
+    )]
     Differs(String),
     #[error("the members of the cluster have changed")]
     MembersChanged,
@@ -80,8 +83,8 @@ pub fn stage<R: Runtime>(
         let mut snapshot = Snapshot::download::<R>(staged.clone(), etcd).await?;
         let mut standby = match verified::<R>(&snapshot, &folders, lease_ttl_min, etcd).await {
             // Another snapshot is no remedy: under load, it often lacks an entry too.
-            Err(MoveError::Differs(_)) if etcd.has_unreliable_snapshots() => {
-                etcd.report(Progress::ReplayingLastEntry);
+            Err(MoveError::Differs(difference)) if etcd.has_unreliable_snapshots() => {
+                etcd.report(Progress::ReplayingLastEntry(difference));
                 snapshot.remove_conversion::<R>().await?;
                 snapshot.lacks_last_entry = true;
                 verified(&snapshot, &folders, lease_ttl_min, etcd).await?

@@ -50,9 +50,9 @@ impl Instructor {
         self.variants.lock().push("the drill takeover covered a running etcd".to_owned());
         let disks: Vec<_> = order.iter().map(|member| self.new_disk("etcd", *member)).collect();
         let mounts = disks.iter().map(SimDisk::mount).collect();
+        let file = tail.missing.as_ref().map_or(database.clone(), |it| it.database(ending.applied));
         let cluster = Shared::new(Cluster::new(ending, tail, mounts, self.dice.clone()));
-        let (files, snapshot) =
-            ([("db".to_owned(), database.clone())].into(), Bytes::from(database));
+        let (files, snapshot) = ([("db".to_owned(), file)].into(), Bytes::from(database));
         let mut movers = Vec::new();
         for (place, (member, disk)) in order.iter().zip(&disks).enumerate() {
             let mount = Arc::new(disk.mount());

@@ -4,6 +4,7 @@
 
 mod etcd_log;
 mod live;
+mod missing_entry;
 mod running_etcd;
 mod tail;
 
@@ -48,6 +49,7 @@ impl Instructor {
         // An automatic compaction would change the hashes without an entry in the tail.
         let is_live = self.plan.auto_compaction.is_zero() && self.dice.percent(50);
         let tail = self.draw_tail(source, is_live).await?;
+        let gap = tail.missing.as_ref().and(tail.keys[0].header).map(|it| it.revision);
         let committed = tail.surely_committed();
         let (order, quorum) = (self.shuffled(), self.members.count() / 2 + 1);
         let ids = order.iter().map(|member| self.members.id(*member).ok_or(Trouble::Unsuitable));
@@ -88,10 +90,17 @@ impl Instructor {
                     )
                 })?;
                 allowed = vec![state];
+                if let Some(revision) = gap {
+                    self.require_no_loser(member, revision).await?;
+                }
             }
         }
-        self.await_service(source).await?;
-        let client = self.connect(source).await?;
+        self.require_writes(source).await
+    }
+
+    async fn require_writes(&self, member: usize) -> Checked {
+        self.await_service(member).await?;
+        let client = self.connect(member).await?;
         let clear = tail::alarm(AlarmAction::Deactivate);
         accepted("clearing the alarm", answer(client.maintenance().alarm(clear)).await)?;
         let mut kv = client.kv();

@@ -74,7 +74,7 @@ impl Member {
 impl Cluster {
     /// `disks` are in the order of `ending.voters`.
     pub(super) fn new(ending: Ending, tail: Tail, disks: Vec<Mount>, mut dice: Dice) -> Self {
-        let last = tail.missing_in_snapshot.clone().unwrap_or_default();
+        let last = tail.missing.as_ref().map(|it| it.entry.clone()).unwrap_or_default();
         let members = ending.voters.iter().zip(disks).map(|(id, disk)| {
             let log = ending.applied_log(*id, &last, &mut dice);
             Member {
@@ -237,7 +237,8 @@ impl Etcd for RunningEtcd {
     }
 
     fn has_unreliable_snapshots(&self) -> bool {
-        self.cluster.lock().tail.missing_in_snapshot.is_some()
+        // A replay must not hide a corruption.
+        self.is_corrupt || self.cluster.lock().tail.missing.is_some()
     }
 
     fn range(&self, request: RangeRequest) -> BoxFuture<'_, Result<RangeResponse, String>> {

@@ -8,6 +8,7 @@ use prost_reflect::{DynamicMessage, Value};
 use serde_json::json;
 
 use super::etcd_log::change;
+use super::missing_entry::MissingEntry;
 use crate::run::operator::drills::requests::{accepted, answer};
 use crate::run::operator::drills::{Instructor, PATIENCE, raw};
 use crate::run::operator::mistakes::{Checked, Trouble};
@@ -41,8 +42,6 @@ const FIXED_TTL: i64 = 3_600;
 const FIXED_HASH: &str = "aGFzaA==";
 /// A learner that never starts.
 const LEARNER: u64 = 7;
-/// More revisions than a live takeover samples.
-const MANY_REVISIONS: usize = 210;
 
 /// The entries, and the state and keys before each entry and after the last one.
 pub(super) struct Tail {
@@ -51,8 +50,7 @@ pub(super) struct Tail {
     pub(super) keys: Vec<RangeResponse>,
     /// The live cluster did not run the entries before this index, so only the state after all of them is known.
     pub(super) settled: usize,
-    /// The snapshot claims to include this entry, but does not (etcd issue 13766). It precedes `entries`.
-    pub(super) missing_in_snapshot: Option<Entry>,
+    pub(super) missing: Option<MissingEntry>,
 }
 
 impl Tail {
@@ -89,11 +87,9 @@ impl Instructor {
     pub(super) async fn draw_tail(&mut self, member: usize, is_live: bool) -> Checked<Tail> {
         let channel = self.channel(member).await?;
         let connection = Connection::new(channel, Protocol::default());
-        let (states, keys) = (vec![self.state(member).await?], vec![self.all_keys(member).await?]);
-        let mut tail =
-            Tail { entries: Vec::new(), states, keys, settled: 0, missing_in_snapshot: None };
+        let mut tail = self.empty_tail(member).await?;
         if is_live && self.dice.percent(40) && !tail.states[0].contains(", alarm") {
-            tail = self.begin_with_missing_entry(member).await?;
+            tail = self.begin_with_missing_entry(member, &connection).await?;
         }
         // These entries would fail under NOSPACE, or if users already exist.
         if self.dice.percent(40)
@@ -122,38 +118,9 @@ impl Instructor {
         Ok(tail)
     }
 
-    /// The missing entry creates a key. A competing entry may follow, which hides the loss from the revision.
-    async fn begin_with_missing_entry(&mut self, member: usize) -> Checked<Tail> {
-        let put = |key: &'static str, value: &'static str| TxnRequest {
-            success: vec![RequestOp {
-                request: Some(request_op::Request::RequestPut(PutRequest::new(key, value))),
-            }],
-            ..Default::default()
-        };
-        let create = |value| TxnRequest {
-            compare: vec![Compare {
-                key: "lock".into(),
-                target_union: Some(compare::TargetUnion::Version(0)),
-                ..Default::default()
-            }],
-            ..put("lock", value)
-        };
-        let mut requests = vec![create("winner")];
-        if self.dice.percent(50) {
-            requests.push(create("loser"));
-            requests.extend(vec![put("later", ""); MANY_REVISIONS]);
-        }
-        let (mut kv, mut entries) = (self.connect(member).await?.kv(), Vec::new());
-        for txn in requests {
-            accepted("a transaction", answer(kv.txn(txn.clone())).await)?;
-            let data =
-                InternalRaftRequest { txn: Some(txn), ..Default::default() }.encode_to_vec().into();
-            entries.push(Entry { data, ..Default::default() });
-        }
-        let states = vec![self.state(member).await?; entries.len()];
-        let keys = vec![self.all_keys(member).await?; entries.len()];
-        let missing_in_snapshot = Some(entries.remove(0));
-        Ok(Tail { settled: entries.len(), entries, states, keys, missing_in_snapshot })
+    pub(super) async fn empty_tail(&self, member: usize) -> Checked<Tail> {
+        let (states, keys) = (vec![self.state(member).await?], vec![self.all_keys(member).await?]);
+        Ok(Tail { entries: Vec::new(), states, keys, settled: 0, missing: None })
     }
 
     /// Adds entries that enable authentication, put keys as several users, and disable it again. etcd checks
@@ -206,7 +173,11 @@ impl Instructor {
     }
 
     /// Returns `None` if the cluster refuses the request.
-    async fn execute(&mut self, member: usize, connection: &Connection) -> Checked<Option<Entry>> {
+    pub(super) async fn execute(
+        &mut self,
+        member: usize,
+        connection: &Connection,
+    ) -> Checked<Option<Entry>> {
         let method = methods::named(self.dice.pick::<&str>(&METHODS));
         let view = self.members.cluster.look(member, 0).ok_or(Trouble::Unsuitable)?;
         let mut request = random_message::draw(&method.input(), view.revision, &mut self.dice);
@@ -234,14 +205,14 @@ impl Instructor {
         Ok(Some(Entry { data: logged.encode_to_vec().into(), ..Default::default() }))
     }
 
-    async fn all_keys(&self, member: usize) -> Checked<RangeResponse> {
+    pub(super) async fn all_keys(&self, member: usize) -> Checked<RangeResponse> {
         accepted(
             "a read",
             answer(self.connect(member).await?.kv().range(RangeRequest::all())).await,
         )
     }
 
-    /// Describes the keys, leases, alarms, users and roles.
+    /// Describes the keys, leases, compaction, alarms, users and roles.
     pub(super) async fn state(&self, member: usize) -> Checked<String> {
         let client = self.connect(member).await?;
         let keys = accepted("a read", answer(client.kv().range(RangeRequest::all())).await)?;
@@ -253,6 +224,10 @@ impl Instructor {
         leases.sort_unstable();
         let keys = keys.kvs.iter().map(|kv| (&kv.key, crc32c::crc32c(&kv.encode_to_vec())));
         let mut state = format!("keys {:?}, leases {leases:?}", keys.collect::<Vec<_>>());
+        if self.plan.auto_compaction.is_zero() {
+            let view = self.members.cluster.look(member, 0).ok_or(Trouble::Unsuitable)?;
+            state += &format!(", compacted {}", view.compact_revision.max(0));
+        }
         let mut maintenance = client.maintenance();
         let alarms =
             accepted("the alarms", answer(maintenance.alarm(AlarmRequest::default())).await)?;
