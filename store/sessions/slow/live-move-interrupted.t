@@ -89,6 +89,18 @@ The manual's command works even if it may not take etcd's sockets.
   $ etcdctl get a --print-value-only && kill $(pidof detcd) && wait ${pids[shell]}
   b
 
+A command ends at the moment of the kill, and etcd accepts another write. detcd continues with the copy.
+
+  $ start m1 $real --data-dir resumed && ready m1 && etcdctl put a b
+  OK
+  $ start d1 strace -f -o /dev/null -e inject=pidfd_send_signal:error=EPERM:signal=KILL etcd takeover live --pid ${pids[m1]}
+  $ wait ${pids[d1]} 2>/dev/null; etcdctl put a c && crash m1
+  OK
+  $ start m1 etcd --data-dir resumed && ready m1 && grep -o 'continuing with the copy' m1.log
+  continuing with the copy
+  $ etcdctl get a --print-value-only && stop m1 && find resumed -name 'verified*'
+  c
+
 A single member of an early etcd 3.5 must not be killed.
 
   $ start m1 $RELEASES/etcd-3.5.1/etcd && ready m1 && etcdctl put a b && etcdctl defrag >/dev/null

@@ -6,6 +6,7 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use detcd_node::config::Config;
 use detcd_node::repair::Marker;
@@ -85,6 +86,17 @@ impl DataDir {
         lock(self.etcd_database()).await
     }
 
+    /// The copy of a live takeover is closed before etcd ends, but a start refuses a database that is older than etcd's.
+    pub(crate) fn touch_copy(&self) -> Result<(), String> {
+        let copy = self.member().join(takeover::staged_state());
+        match File::open(&copy).and_then(|it| it.set_modified(SystemTime::now())) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                Err(format!("{}: {error}", copy.display()))
+            }
+            _ => Ok(()),
+        }
+    }
+
     pub(crate) async fn etcd_runs(&self) -> bool {
         let locked = self.lock_out_etcd().await;
         locked.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
@@ -133,6 +145,7 @@ async fn stage(place: &DataDir, disk: &Arc<dyn Disk>, config: &Config) -> Result
     let has_peers = place.check_takeover(config, false).await?.has_peers();
     preflight::check_credentials(config, has_peers).await?;
     preflight::check_addresses(config, place.has_ports).await?;
+    place.touch_copy()?;
     let taken =
         takeover::stage::<TokioRuntime>(disk.clone(), folders, config.lease_ttl_min()).await;
     let taken = taken.map_err(|error| explain(&error, &member))?;
@@ -194,7 +207,7 @@ fn refuse_outdated(member: &Path) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::{Duration, SystemTime};
+    use std::time::Duration;
 
     use super::*;
 

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use bytes::Bytes;
 use detcd_api::etcdserverpb::{RangeRequest, RangeResponse};
@@ -12,8 +12,8 @@ use detcd_node::config::Config;
 use detcd_node::etcd_format::FileMember;
 use detcd_node::runtime::Disk;
 use detcd_node::runtime::tokio::{ReadOnlyDirectory, TcpNetwork, TokioRuntime};
+use detcd_node::takeover::Checked;
 use detcd_node::takeover::live::{Etcd, Progress};
-use detcd_node::takeover::{self, Checked};
 use detcd_node::tls::{Dialer, MemberCredentials};
 use futures_util::TryFutureExt as _;
 use futures_util::future::BoxFuture;
@@ -106,10 +106,7 @@ impl Etcd for RunningEtcd<'_> {
             *self.lock.lock().unwrap_or_else(PoisonError::into_inner) = lock.map_err(|error| {
                 format!("cannot lock etcd's database ({error}); stop etcd's service")
             })?;
-            // A start refuses a database that is older than etcd's.
-            let database = self.place.member().join(takeover::staged_state());
-            let touched = File::open(&database).and_then(|it| it.set_modified(SystemTime::now()));
-            touched.map_err(|error| format!("{}: {error}", database.display()))
+            self.place.touch_copy()
         })
     }
 

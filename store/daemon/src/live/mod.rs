@@ -64,7 +64,7 @@ impl Move {
         Ok(())
     }
 
-    /// Returns when etcd has ended and its files are converted. A conversion from the beginning leaves no index.
+    /// Returns when etcd has ended and its files are converted. Only an undisturbed switch leaves an index.
     pub(crate) async fn run(
         &self,
         (place, disk): (&DataDir, &Arc<dyn Disk>),
@@ -90,7 +90,7 @@ impl Move {
                 None
             }
             Err(error) if self.process.was_killed() => {
-                say(&format!("{error}; converting etcd's files from the beginning"));
+                say(&format!("{error}; converting etcd's files again"));
                 None
             }
             Err(error) => {

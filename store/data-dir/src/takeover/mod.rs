@@ -120,6 +120,11 @@ pub fn stage<R: Runtime>(
     lease_ttl_min: i64,
 ) -> BoxFuture<'static, Result<TakenOver, TakeoverError>> {
     Box::pin(async move {
+        if let Some(log) = live::resume::<R>(disk.clone(), &folders, lease_ttl_min).await? {
+            let taken = write_log::<R>(Arc::new(Staging { disk: disk.clone() }), log).await?;
+            R::blocking(move || staging::complete(&*disk)).await?;
+            return Ok(taken);
+        }
         let old = disk.clone();
         R::blocking(move || staging::discard(&*old)).await?;
         match try_stage::<R>(disk.clone(), folders, lease_ttl_min).await {
@@ -143,8 +148,15 @@ async fn try_stage<R: Runtime>(
 ) -> Result<TakenOver, TakeoverError> {
     let disk: Arc<dyn Disk> = Arc::new(Staging { disk });
     let target = disk.clone();
-    let NewLog { taken, position, state, entries } =
-        R::blocking(move || convert::<R>(&*target, &folders, lease_ttl_min)).await?;
+    let log = R::blocking(move || convert::<R>(&*target, &folders, lease_ttl_min)).await?;
+    write_log::<R>(disk, log).await
+}
+
+async fn write_log<R: Runtime>(
+    disk: Arc<dyn Disk>,
+    log: NewLog,
+) -> Result<TakenOver, TakeoverError> {
+    let NewLog { taken, position, state, entries } = log;
     let identity = wal::Identity { cluster_id: taken.cluster_id, member_id: taken.member_id };
     end_log(begin_log::<R>(disk, identity, position).await?, position, state, entries).await?;
     Ok(taken)
@@ -252,11 +264,7 @@ fn raft_state<R: Runtime>(
 
     let last_applied = last_applied(&members, term, stored.applied)?;
     let mut later = members.clone();
-    let mut entries = Vec::with_capacity(log.entries.len());
-    for entry in &log.entries {
-        let entry = convert_entry::<R>(entry, &mut later, lease_ttl_min)?;
-        entries.push(codec::entry_to_wal::<R>(&entry));
-    }
+    let entries = convert_entries::<R>(&log.entries, &mut later, lease_ttl_min)?;
     let is_alone = later == members && members.voting().ids().eq([&log.owner.node_id]);
     Ok(RaftState { stored, log, members, last_applied, entries, is_alone })
 }
@@ -315,6 +323,16 @@ fn write_database(
     })?;
     builder.finish(last_applied)?;
     Ok(revision)
+}
+
+fn convert_entries<'a, R: Runtime>(
+    entries: impl IntoIterator<Item = &'a EtcdEntry>,
+    members: &mut Members,
+    lease_ttl_min: i64,
+) -> Result<Vec<wal::Entry>, TakeoverError> {
+    let convert =
+        |entry| Ok(codec::entry_to_wal::<R>(&convert_entry::<R>(entry, members, lease_ttl_min)?));
+    entries.into_iter().map(convert).collect()
 }
 
 fn convert_entry<R: Runtime>(

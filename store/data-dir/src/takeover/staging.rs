@@ -13,6 +13,8 @@ use detcd_storage as storage;
 /// decide whether the file belongs in `--wal-dir`.
 const SUFFIX: &str = ".taken-over";
 const MARKER: &str = "takeover";
+/// A staged file that declares the staged database a durable, verified copy of a running etcd.
+const VERIFIED: &str = "verified";
 
 /// The name of the new database before [`publish`].
 pub fn staged_state() -> String {
@@ -44,8 +46,30 @@ pub fn is_staged(disk: &dyn Disk) -> io::Result<bool> {
     Ok(disk.list()?.iter().any(|name| name == MARKER))
 }
 
+pub(super) fn mark_verified(staged: &dyn Disk) -> io::Result<()> {
+    staged.sync_dir()?;
+    staged.open(VERIFIED, true)?.sync()?;
+    staged.sync_dir()
+}
+
+pub(super) fn has_verified_copy(disk: &dyn Disk) -> io::Result<bool> {
+    Ok(staged(disk)?.iter().any(|name| name == VERIFIED))
+}
+
+/// Keeps only the verified copy.
+pub(super) fn discard_log(disk: &dyn Disk) -> io::Result<()> {
+    for name in staged(disk)?.iter().filter(|name| *name != VERIFIED && !storage::owns(name)) {
+        disk.remove(&temporary(name))?;
+    }
+    disk.sync_dir()
+}
+
 /// Removes the files of an interrupted or failed attempt.
 pub(super) fn discard(disk: &dyn Disk) -> io::Result<()> {
+    if has_verified_copy(disk)? {
+        disk.remove(&temporary(VERIFIED))?;
+        disk.sync_dir()?;
+    }
     for name in staged(disk)? {
         disk.remove(&temporary(&name))?;
     }
@@ -62,7 +86,10 @@ pub(super) fn complete(disk: &dyn Disk) -> io::Result<()> {
 /// Gives the complete files their final names. Repeating this after a crash is safe.
 pub fn publish(disk: &dyn Disk) -> io::Result<()> {
     for name in staged(disk)? {
-        disk.rename(&temporary(&name), &name)?;
+        match name.as_str() {
+            VERIFIED => disk.remove(&temporary(&name))?,
+            _ => disk.rename(&temporary(&name), &name)?,
+        }
     }
     disk.sync_dir()
 }

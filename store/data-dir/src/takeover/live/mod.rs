@@ -6,6 +6,7 @@
 
 mod compare;
 mod etcd;
+mod resume;
 mod roll_call;
 mod signal;
 mod snapshot;
@@ -27,6 +28,7 @@ use super::staging::{self, Staging};
 use super::{Folders, TakeoverError, begin_log, end_log};
 
 pub use self::etcd::{Etcd, Progress};
+pub(super) use self::resume::resume;
 pub use self::signal::Signal;
 
 /// etcd serves this long after the decision to switch, so that the decision reaches every member's log.
@@ -68,7 +70,7 @@ impl<E: Into<TakeoverError>> From<E> for MoveError {
 
 /// Like [`stage`](super::stage), but etcd serves until all members are ready, and is then killed.
 ///
-/// After an error or a crash, etcd's files are intact. The next takeover of either kind removes the leftovers.
+/// After an error or a crash, etcd's files are intact. A later [`stage`](super::stage) completes an interrupted switch.
 pub fn stage<R: Runtime>(
     disk: Arc<dyn Disk>,
     folders: Folders,
@@ -140,6 +142,8 @@ async fn switch<R: Runtime>(
     let position = standby.state.last_applied().position;
     let closing = async {
         let index = standby.state.close().await?;
+        let marked = staged.clone();
+        R::blocking(move || staging::mark_verified(&*marked)).await?;
         Ok::<_, MoveError>((index, begin_log::<R>(staged, standby.owner, position).await?))
     };
     let (index, log) = join(closing, R::sleep(GRACE)).await.0?;

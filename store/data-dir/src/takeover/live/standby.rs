@@ -22,7 +22,7 @@ use super::{MoveError, Signal, compare};
 use crate::takeover::cross_check::{self, Stored};
 use crate::takeover::members::Members;
 use crate::takeover::{
-    Folders, RaftState, TakeoverError, convert_entry, last_applied, request, write_database,
+    Folders, RaftState, TakeoverError, convert_entries, last_applied, request, write_database,
 };
 
 const POLL: Duration = Duration::from_millis(10);
@@ -130,11 +130,8 @@ impl<R: Runtime> Standby<R> {
     pub(super) async fn rest_of_log(mut self) -> Result<(HardState, Vec<wal::Entry>), MoveError> {
         self.tail.read::<R>().await?;
         let log = self.tail.log.finish()?;
-        let mut entries = Vec::new();
-        for entry in self.committed.iter().chain(&log.entries) {
-            let entry = convert_entry::<R>(entry, &mut self.members, self.lease_ttl_min)?;
-            entries.push(codec::entry_to_wal::<R>(&entry));
-        }
+        let rest = self.committed.iter().chain(&log.entries);
+        let entries = convert_entries::<R>(rest, &mut self.members, self.lease_ttl_min)?;
         Ok((log.state, entries))
     }
 }

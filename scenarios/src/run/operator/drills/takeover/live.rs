@@ -58,11 +58,18 @@ impl Instructor {
             let mount = Arc::new(disk.mount());
             write_all(&*mount, &files).expect("the disk has no fault");
             let (cluster, snapshot) = (cluster.clone(), snapshot.clone());
+            let disk = self.new_disk("takeover", *member);
             movers.push(Mover {
                 member: *member,
-                etcd: RunningEtcd { cluster, place, snapshot, is_corrupt: self.dice.percent(20) },
+                etcd: RunningEtcd {
+                    cluster,
+                    place,
+                    snapshot,
+                    is_corrupt: self.dice.percent(20),
+                    disk: disk.clone(),
+                },
                 folders: Folders { snap: mount.clone(), wal: mount },
-                disk: self.new_disk("takeover", *member),
+                disk,
                 delay: delay(&mut self.dice),
                 losses: (0..self.dice.below(3))
                     .map(|_| self.dice.between(1..=DISK_CALLS))
@@ -105,6 +112,11 @@ impl Mover {
         while self.etcd.is_running() {
             index = self.attempt().await?;
         }
+        // The recovery loses power too.
+        let call = self.etcd.cluster.lock().dice.between(1..=DISK_CALLS / 2);
+        self.disk.power_loss_at(call);
+        let _interrupted = take_over(Arc::new(self.disk.mount()), self.folders.clone()).await;
+        self.disk.power_loss_at(NEVER);
         let disk = Arc::new(self.disk.mount());
         take_over(disk.clone(), self.folders.clone()).await.map_err(|error| self.failed(error))?;
         self.etcd.cluster.lock().note_move(self.etcd.place);
@@ -123,12 +135,17 @@ impl Mover {
         let staged = live::stage::<SimRuntime>(disk, folders, LEASE_TTL_MIN, &self.etcd).await;
         self.disk.power_loss_at(NEVER);
         self.disk.power_loss();
+        if !self.etcd.is_running() {
+            // Like the snapshot, the database of a killed etcd can lack an entry.
+            let files = [("db".to_owned(), self.etcd.snapshot.to_vec())].into();
+            write_all(&*self.folders.snap, &files).expect("the disk has no fault");
+        }
         let is_whole = self.etcd.cluster.lock().is_whole();
         match staged {
             Ok(index) => return Ok(Some(index)),
             Err(MoveError::Differs(_)) if self.etcd.is_corrupt => self.etcd.is_corrupt = false,
             Err(MoveError::LeftBehind) => self.etcd.kill().await.map_err(Trouble::Violation)?,
-            Err(MoveError::Files(_)) if loss.is_some() => {}
+            Err(MoveError::Files(_)) if loss.is_some() || !self.etcd.is_running() => {}
             Err(MoveError::Etcd(_)) if !is_whole => {}
             Err(error) => return Err(self.failed(error)),
         }

@@ -17,7 +17,7 @@ use futures_util::stream::{self, BoxStream};
 use openraft_rt::AsyncRuntime;
 use prost::Message;
 use sim::SimRuntime;
-use sim::disk::Mount;
+use sim::disk::{Mount, SimDisk};
 
 use super::etcd_log::{Ending, Log, STATE, abandoned};
 use super::tail::Tail;
@@ -25,11 +25,12 @@ use crate::dice::Dice;
 use crate::run::shared::Shared;
 
 pub(super) const TICK: Duration = Duration::from_millis(20);
+const CALLS_AFTER_KILL: u64 = 10;
 
 pub(super) struct Cluster {
     ending: Ending,
     tail: Tail,
-    dice: Dice,
+    pub(super) dice: Dice,
     /// The leader's entries after `ending.applied`, each with the number of requests up to it.
     entries: Vec<(Entry, usize)>,
     committed: usize,
@@ -227,6 +228,8 @@ pub(super) struct RunningEtcd {
     pub(super) snapshot: Bytes,
     /// Whether the member has other keys than its snapshot and its log.
     pub(super) is_corrupt: bool,
+    /// detcd's disk, which may lose power just after the kill.
+    pub(super) disk: SimDisk,
 }
 
 impl Etcd for RunningEtcd {
@@ -281,6 +284,9 @@ impl Etcd for RunningEtcd {
         let mut cluster = self.cluster.lock();
         cluster.was_killed_early |= cluster.verified.len() < cluster.members.len();
         cluster.members[self.place].runs = false;
+        if cluster.dice.percent(25) {
+            self.disk.power_loss_at(cluster.dice.between(1..=CALLS_AFTER_KILL));
+        }
         Box::pin(ready(Ok(())))
     }
 
