@@ -12,11 +12,14 @@ use tonic::Status;
 
 use crate::service::client_on;
 
-/// Whether each of these members waits for a repair.
+/// Whether each of these members waits for the repair of its files. A lost disk does not count.
 pub async fn all_wait<R: Runtime>(replica: &Replica<R>, ids: &[u64]) -> bool {
     let members = replica.members();
     let asking = members.iter().filter(|it| ids.contains(&it.id)).map(|it| condition(replica, it));
-    join_all(asking).await.into_iter().all(|reply| reply.is_ok_and(|it| it.token != 0))
+    join_all(asking)
+        .await
+        .into_iter()
+        .all(|reply| reply.is_ok_and(|it| it.token != 0 && it.has_files))
 }
 
 /// Uses the connection of the heartbeats. If an earlier process of the member still has it, that process answers.
