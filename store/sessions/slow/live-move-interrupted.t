@@ -94,12 +94,22 @@ A command ends at the moment of the kill, and etcd accepts another write. detcd 
   $ start m1 $real --data-dir resumed && ready m1 && etcdctl put a b
   OK
   $ start d1 strace -f -o /dev/null -e inject=pidfd_send_signal:error=EPERM:signal=KILL etcd takeover live --pid ${pids[m1]}
-  $ wait ${pids[d1]} 2>/dev/null; etcdctl put a c && crash m1
+  $ wait ${pids[d1]} 2>/dev/null; etcdctl put a c && crash m1 && cp -a resumed reset
   OK
   $ start m1 etcd --data-dir resumed && ready m1 && grep -o 'continuing with the copy' m1.log
   continuing with the copy
   $ etcdctl get a --print-value-only && stop m1 && find resumed -name 'verified*'
   c
+
+The copy is discarded if etcd has started anew, although the IDs and the term are the same.
+
+  $ rm -r reset/member/{snap,wal} && start m1 $real --data-dir reset && ready m1
+  $ for n in $(seq 60); do etcdctl put new $n >/dev/null; done; crash m1
+  $ start m1 etcd --data-dir reset && ready m1 && grep -o 'discarding the copy' m1.log
+  discarding the copy
+  $ etcdctl get --prefix '' && stop m1
+  new
+  60
 
 A single member of an early etcd 3.5 must not be killed.
 

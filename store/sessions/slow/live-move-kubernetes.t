@@ -21,7 +21,7 @@ So all watches begin after the filling.
   $ start objects note_times && load_continues && start_observer
 
   $ for n in 1 2; do move $n && says d$n 'ready on'; done; move 3 && moved 1 2 3
-  $ grep -h "converting etcd's files" d?.log
+  $ grep -h "trying again with" d?.log
   [1]
   $ load_continues && verdict
   no write, event or lease was lost

@@ -8,7 +8,7 @@ compacts, and begins a new log file.
   >   move 1 2 && says d1 'ready on m3$' && says d2 'ready on m3$'
   >   fill 60 && etcdctl compact 100 >/dev/null && on_etcd
   >   move 3 && moved 1 2 3 && verdict && note_pause puts $1
-  >   grep -h "converting etcd's files\|converting its files\|^detcd: warning" d?.log
+  >   grep -h "trying again with\|converting its files\|^detcd: warning" d?.log
   >   eventually etcdctl member list | diff members -
   > }
   $ move_from etcd-3.5.1 && crash d1 d2 d3 && cd ..

@@ -52,7 +52,6 @@ impl<'a> RunningEtcd<'a> {
         let member = place.check_takeover(config, false).await?;
         preflight::check_credentials(config, member.has_peers()).await?;
         preflight::check_addresses(config, true).await?;
-        checks::check_space(place)?;
         if let Err(error) = moving.process.listeners() {
             say(&format!(
                 "warning: cannot take over etcd's sockets ({error}), so clients may pause a second longer. To avoid \
@@ -69,6 +68,8 @@ impl<'a> RunningEtcd<'a> {
 
     async fn client(&self) -> Result<&Client, String> {
         let connect = || async {
+            // By the first call, the files of an earlier attempt are gone.
+            checks::check_space(self.place)?;
             let client =
                 Client::find(self.member.member_id, self.config, &self.moving.credentials).await?;
             checks::check_member(&client.version, &self.member).map(|()| client)

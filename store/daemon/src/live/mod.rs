@@ -73,7 +73,6 @@ impl Move {
     ) -> Result<Option<LoadedIndex>, String> {
         let mut interruption = Interruption { process: &self.process, disk, is_over: false };
         let staging = async {
-            live::discard(&**disk)?;
             let etcd =
                 RunningEtcd::new(self, place, config, gate).await.map_err(MoveError::Etcd)?;
             let (folders, ttl_min) = (place.etcd_folders(), config.lease_ttl_min());
@@ -90,7 +89,7 @@ impl Move {
                 None
             }
             Err(error) if self.process.was_killed() => {
-                say(&format!("{error}; converting etcd's files again"));
+                say(&format!("{error}; trying again with etcd's files"));
                 None
             }
             Err(error) => {

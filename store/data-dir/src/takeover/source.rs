@@ -74,7 +74,7 @@ pub(super) fn raft_snapshot(
     }
 }
 
-fn read(folder: &dyn Disk, name: &str) -> io::Result<Vec<u8>> {
+pub(super) fn read(folder: &dyn Disk, name: &str) -> io::Result<Vec<u8>> {
     let file = folder.open(name, false)?;
     let length = file.len()?;
     if length > FILE_BYTES_MAX {

@@ -14,7 +14,8 @@ use detcd_storage as storage;
 const SUFFIX: &str = ".taken-over";
 const MARKER: &str = "takeover";
 /// A staged file that declares the staged database a durable, verified copy of a running etcd.
-const VERIFIED: &str = "verified";
+/// It holds the copy's last entry, because a restored cluster can repeat IDs, terms and indexes.
+pub(super) const VERIFIED: &str = "verified";
 
 /// The name of the new database before [`publish`].
 pub fn staged_state() -> String {
@@ -23,7 +24,7 @@ pub fn staged_state() -> String {
 
 /// Whether the file belongs to the database, before or after [`publish`].
 pub fn is_database_file(name: &str) -> bool {
-    storage::owns(name.strip_suffix(SUFFIX).unwrap_or(name))
+    name == temporary(VERIFIED) || storage::owns(name.strip_suffix(SUFFIX).unwrap_or(name))
 }
 
 /// A disk that transparently appends `SUFFIX` to every file name.
@@ -46,9 +47,11 @@ pub fn is_staged(disk: &dyn Disk) -> io::Result<bool> {
     Ok(disk.list()?.iter().any(|name| name == MARKER))
 }
 
-pub(super) fn mark_verified(staged: &dyn Disk) -> io::Result<()> {
+pub(super) fn mark_verified(staged: &dyn Disk, last_entry: &[u8]) -> io::Result<()> {
     staged.sync_dir()?;
-    staged.open(VERIFIED, true)?.sync()?;
+    let file = staged.open(VERIFIED, true)?;
+    file.write_at(0, last_entry)?;
+    file.sync()?;
     staged.sync_dir()
 }
 

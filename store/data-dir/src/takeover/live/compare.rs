@@ -13,6 +13,7 @@ use detcd_api::etcdserverpb::RangeRequest;
 use detcd_etcd_format::{ImportError, RowHasher, SnapshotContent};
 use detcd_machine::{Machine, Restorer, Revision, RowRef};
 use detcd_runtime::Runtime;
+use futures_util::TryStreamExt as _;
 use prost::Message as _;
 
 use super::roll_call::publish;
@@ -43,6 +44,11 @@ pub(super) async fn compare<R: Runtime>(
     );
     if own != theirs {
         return Err(MoveError::Differs(format!("its hash: {own} instead of {theirs}")));
+    }
+    if etcd.has_unreliable_snapshots() {
+        // etcd's database may still equal the faulty snapshot. The start of another snapshot forces a commit.
+        mark_present::<R>(etcd).await?;
+        etcd.snapshot().try_next().await.map_err(MoveError::Etcd)?;
     }
     // The metadata comes first: an idle etcd does not store its applied index, so the standby must not pass it.
     let mut has_metadata = false;
@@ -160,19 +166,24 @@ async fn advance<R: Runtime>(
     etcd: &dyn Etcd,
     is_there: impl Fn(&Standby<R>) -> bool,
 ) -> Result<(), MoveError> {
-    let mark_present = || async {
-        let mark = Signal::Mark(R::random_u64());
-        publish::<R>(etcd, mark, PATIENCE).await.map(|revision| (mark, revision))
-    };
-    // The first write may find that its token or its connection has ended during the conversion.
-    let (mark, revision) = match mark_present().await {
-        Ok(marked) => marked,
-        Err(_) => mark_present().await.map_err(MoveError::Etcd)?,
-    };
+    let (mark, revision) = mark_present::<R>(etcd).await?;
     while !is_there(standby) {
         if standby.apply_next().await? == Some(mark) {
             return standby.require_revision(revision);
         }
     }
     Ok(())
+}
+
+/// Returns the mark, and etcd's revision at the mark.
+async fn mark_present<R: Runtime>(etcd: &dyn Etcd) -> Result<(Signal, i64), MoveError> {
+    let attempt = || async {
+        let mark = Signal::Mark(R::random_u64());
+        publish::<R>(etcd, mark, PATIENCE).await.map(|revision| (mark, revision))
+    };
+    // The first write may find that its token or its connection has ended during the conversion.
+    match attempt().await {
+        Ok(marked) => Ok(marked),
+        Err(_) => attempt().await.map_err(MoveError::Etcd),
+    }
 }

@@ -21,6 +21,7 @@ use detcd_etcd_format::log::LogError;
 use detcd_runtime::{Disk, Runtime};
 use detcd_state::LoadedIndex;
 use futures_util::future::{BoxFuture, join};
+use prost::Message as _;
 
 use self::snapshot::Snapshot;
 use self::standby::Standby;
@@ -78,9 +79,12 @@ pub fn stage<R: Runtime>(
     etcd: &dyn Etcd,
 ) -> BoxFuture<'_, Result<LoadedIndex, MoveError>> {
     Box::pin(async move {
+        let listed = disk.clone();
+        R::blocking(move || refuse_if_staged(&*listed)).await?;
+        // A member that was left behind may still need the copy of an earlier attempt.
+        roll_call::refuse_if_left_behind::<R>(&folders, etcd).await?;
         let old = disk.clone();
         R::blocking(move || discard(&*old)).await?;
-        roll_call::refuse_if_left_behind::<R>(&folders, etcd).await?;
         let staged: Arc<dyn Disk> = Arc::new(Staging { disk: disk.clone() });
         let mut snapshot = Snapshot::download::<R>(staged.clone(), etcd).await?;
         let mut standby = match verified::<R>(&snapshot, &folders, lease_ttl_min, etcd).await {
@@ -125,10 +129,15 @@ async fn verified<R: Runtime>(
 
 /// Removes the files of an unfinished [`stage`]. This blocks the thread.
 pub fn discard(disk: &dyn Disk) -> io::Result<()> {
+    refuse_if_staged(disk)?;
+    staging::discard(disk)
+}
+
+fn refuse_if_staged(disk: &dyn Disk) -> io::Result<()> {
     if staging::is_staged(disk)? {
         return Err(io::Error::other("an earlier takeover is complete, except for its last step"));
     }
-    staging::discard(disk)
+    Ok(())
 }
 
 /// The database stays at the entry with the decision. So all new logs begin at one index, and no member needs a
@@ -142,8 +151,8 @@ async fn switch<R: Runtime>(
     let position = standby.state.last_applied().position;
     let closing = async {
         let index = standby.state.close().await?;
-        let marked = staged.clone();
-        R::blocking(move || staging::mark_verified(&*marked)).await?;
+        let (marked, last) = (staged.clone(), standby.last_entry.encode_to_vec());
+        R::blocking(move || staging::mark_verified(&*marked, &last)).await?;
         Ok::<_, MoveError>((index, begin_log::<R>(staged, standby.owner, position).await?))
     };
     let (index, log) = join(closing, R::sleep(GRACE)).await.0?;

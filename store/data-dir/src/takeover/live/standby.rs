@@ -34,6 +34,8 @@ pub(super) struct Standby<R: Runtime> {
     pub(super) owner: wal::Identity,
     pub(super) members: Members,
     pub(super) snapshot_hash: u32,
+    /// The entry that was applied last.
+    pub(super) last_entry: Entry,
     tail: Tail,
     committed: VecDeque<Entry>,
     lease_ttl_min: i64,
@@ -68,6 +70,7 @@ impl<R: Runtime> Standby<R> {
             owner,
             members,
             snapshot_hash,
+            last_entry: Entry::default(),
             tail,
             committed: VecDeque::new(),
             lease_ttl_min,
@@ -96,6 +99,7 @@ impl<R: Runtime> Standby<R> {
         if entry.r#type() != EntryType::EntryNormal {
             return Err(MoveError::MembersChanged);
         }
+        self.last_entry = entry.clone();
         let Entry { term, index, data, .. } = entry;
         let command = request::command(&data, self.lease_ttl_min)
             .map_err(|source| TakeoverError::Entry { index, source })?;

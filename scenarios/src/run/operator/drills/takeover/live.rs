@@ -52,7 +52,8 @@ impl Instructor {
         let mounts = disks.iter().map(SimDisk::mount).collect();
         let file = tail.missing.as_ref().map_or(database.clone(), |it| it.database(ending.applied));
         let cluster = Shared::new(Cluster::new(ending, tail, mounts, self.dice.clone()));
-        let (files, snapshot) = ([("db".to_owned(), file)].into(), Bytes::from(database));
+        let (files, snapshot) =
+            ([("db".to_owned(), database.clone())].into(), Bytes::from(database));
         let mut movers = Vec::new();
         for (place, (member, disk)) in order.iter().zip(&disks).enumerate() {
             let mount = Arc::new(disk.mount());
@@ -67,6 +68,7 @@ impl Instructor {
                     snapshot,
                     is_corrupt: self.dice.percent(20),
                     disk: disk.clone(),
+                    database: file.clone(),
                 },
                 folders: Folders { snap: mount.clone(), wal: mount },
                 disk,
@@ -145,7 +147,7 @@ impl Mover {
             Ok(index) => return Ok(Some(index)),
             Err(MoveError::Differs(_)) if self.etcd.is_corrupt => self.etcd.is_corrupt = false,
             Err(MoveError::LeftBehind) => self.etcd.kill().await.map_err(Trouble::Violation)?,
-            Err(MoveError::Files(_)) if loss.is_some() || !self.etcd.is_running() => {}
+            Err(MoveError::Files(_)) if loss.is_some() || self.etcd.loses_power_after_kill() => {}
             Err(MoveError::Etcd(_)) if !is_whole => {}
             Err(error) => return Err(self.failed(error)),
         }

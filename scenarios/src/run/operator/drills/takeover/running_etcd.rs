@@ -22,6 +22,7 @@ use sim::disk::{Mount, SimDisk};
 use super::etcd_log::{Ending, Log, STATE, abandoned};
 use super::tail::Tail;
 use crate::dice::Dice;
+use crate::run::operator::mistakes::write_all;
 use crate::run::shared::Shared;
 
 pub(super) const TICK: Duration = Duration::from_millis(20);
@@ -52,6 +53,8 @@ struct Member {
     written: (usize, usize),
     runs: bool,
     has_moved: bool,
+    has_applied_signal: bool,
+    loses_power: bool,
 }
 
 impl Member {
@@ -86,6 +89,8 @@ impl Cluster {
                 written: (0, 0),
                 runs: true,
                 has_moved: false,
+                has_applied_signal: false,
+                loses_power: false,
             }
         });
         let mut cluster = Self {
@@ -226,14 +231,27 @@ pub(super) struct RunningEtcd {
     pub(super) cluster: Shared<Cluster>,
     pub(super) place: usize,
     pub(super) snapshot: Bytes,
+    /// etcd's file after a later commit.
+    pub(super) database: Vec<u8>,
     /// Whether the member has other keys than its snapshot and its log.
     pub(super) is_corrupt: bool,
     /// detcd's disk, which may lose power just after the kill.
     pub(super) disk: SimDisk,
 }
 
+impl RunningEtcd {
+    pub(super) fn loses_power_after_kill(&self) -> bool {
+        self.cluster.lock().members[self.place].loses_power
+    }
+}
+
 impl Etcd for RunningEtcd {
     fn snapshot(&self) -> BoxStream<'_, Result<Bytes, String>> {
+        let member = &self.cluster.lock().members[self.place];
+        if member.has_applied_signal {
+            write_all(&member.disk, &[("db".to_owned(), self.database.clone())].into())
+                .expect("the disk has no fault");
+        }
         Box::pin(stream::iter(
             self.snapshot.chunks(32 << 10).map(|it| Ok(self.snapshot.slice_ref(it))),
         ))
@@ -272,6 +290,7 @@ impl Etcd for RunningEtcd {
             while self.cluster.lock().applied_by(self.place) < entries {
                 SimRuntime::sleep(TICK).await;
             }
+            self.cluster.lock().members[self.place].has_applied_signal = true;
             Ok(self.cluster.lock().revision_after(entries))
         })
     }
@@ -285,6 +304,7 @@ impl Etcd for RunningEtcd {
         cluster.was_killed_early |= cluster.verified.len() < cluster.members.len();
         cluster.members[self.place].runs = false;
         if cluster.dice.percent(25) {
+            cluster.members[self.place].loses_power = true;
             self.disk.power_loss_at(cluster.dice.between(1..=CALLS_AFTER_KILL));
         }
         Box::pin(ready(Ok(())))
