@@ -94,8 +94,13 @@ A command ends at the moment of the kill, and etcd accepts another write. detcd 
   $ start m1 $real --data-dir resumed && ready m1 && etcdctl put a b
   OK
   $ start d1 strace -f -o /dev/null -e inject=pidfd_send_signal:error=EPERM:signal=KILL etcd takeover live --pid ${pids[m1]}
-  $ wait ${pids[d1]} 2>/dev/null; etcdctl put a c && crash m1 && cp -a resumed reset
+  $ wait ${pids[d1]} 2>/dev/null; etcdctl put a c
   OK
+
+A refused command keeps that copy.
+
+  $ mkdir resumed/member/etcd && move 1 && says d1 'To go on' && rmdir resumed/member/etcd
+  $ kill -KILL ${pids[m1]} && flock resumed/member/snap/db true && cp -a resumed reset && cp -a resumed emptied
   $ start m1 etcd --data-dir resumed && ready m1 && grep -o 'continuing with the copy' m1.log
   continuing with the copy
   $ etcdctl get a --print-value-only && stop m1 && find resumed -name 'verified*'
@@ -110,6 +115,17 @@ The copy is discarded if etcd has started anew, although the IDs and the term ar
   $ etcdctl get --prefix '' && stop m1
   new
   60
+
+A member does not start empty if the operator has removed the files of a complete conversion.
+
+  $ touch emptied/member/takeover && rm emptied/member/*.taken-over
+  $ timeout 60 etcd --data-dir emptied 2>&1 | grep -o 'are gone; run `detcd takeover undo`'
+  are gone; run `detcd takeover undo`
+  [1]
+  $ etcd takeover undo --data-dir emptied && start m1 etcd --data-dir emptied && ready m1
+  emptied belongs to etcd again
+  $ etcdctl get a --print-value-only && stop m1
+  c
 
 A single member of an early etcd 3.5 must not be killed.
 

@@ -32,6 +32,12 @@ pub(super) async fn take_over(
     let member = place.member();
     let is_staged = takeover::is_staged(&**disk).map_err(cannot(&member))?;
     let has_own = has_own_data(&**disk).map_err(cannot(&member))?;
+    let has_database =
+        [storage::STATE_FILE, &takeover::staged_state()].iter().any(|it| member.join(it).exists());
+    if is_staged && !has_database {
+        let problem = "the files of an interrupted takeover are gone; run `detcd takeover undo`, and start again";
+        return Err(cannot(&member)(io::Error::other(problem)));
+    }
     if is_staged || has_own {
         refuse_outdated(&member)?;
     }

@@ -1,6 +1,7 @@
 //! Implements [`Etcd`] with a real process.
 
 use std::fs::File;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -129,6 +130,7 @@ impl Etcd for RunningEtcd<'_> {
     }
 
     fn report(&self, progress: Progress) {
+        self.moving.is_copying.fetch_or(progress == Progress::Copying, Ordering::SeqCst);
         let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
         if reported.replace(progress.clone()).as_ref() != Some(&progress) {
             say(&describe(progress));

@@ -7,6 +7,7 @@ mod process;
 
 use std::net::TcpListener;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use detcd_ctl::cli::Global;
 use detcd_node::config::{Config, Url};
@@ -29,6 +30,8 @@ pub(crate) struct Move {
     pub(crate) invocation: Invocation,
     process: Process,
     credentials: Global,
+    /// Until then, any staged files belong to an earlier attempt, which may have killed etcd.
+    is_copying: AtomicBool,
 }
 
 impl Move {
@@ -38,7 +41,7 @@ impl Move {
         let invocation = enter_process(pid)?;
         let process =
             Process::open(pid).map_err(|error| vec![format!("process {pid}: {error}")])?;
-        Ok(Self { invocation, process, credentials })
+        Ok(Self { invocation, process, credentials, is_copying: false.into() })
     }
 
     /// Checks what must hold before this process creates any file.
@@ -71,7 +74,7 @@ impl Move {
         config: &Config,
         gate: &ClientGate,
     ) -> Result<Option<LoadedIndex>, String> {
-        let mut interruption = Interruption { process: &self.process, disk, is_over: false };
+        let mut interruption = Interruption { moving: self, disk, is_over: false };
         let staging = async {
             let etcd =
                 RunningEtcd::new(self, place, config, gate).await.map_err(MoveError::Etcd)?;
@@ -107,7 +110,7 @@ impl Move {
 
 /// Cleans up and advises the operator after an error or a signal.
 struct Interruption<'a> {
-    process: &'a Process,
+    moving: &'a Move,
     disk: &'a Arc<dyn Disk>,
     is_over: bool,
 }
@@ -118,13 +121,15 @@ impl Drop for Interruption<'_> {
             return;
         }
         // After the kill, another thread may be activating the files.
-        if self.process.was_killed() {
+        if self.moving.process.was_killed() {
             return say("etcd was killed. To go on, start detcd here with etcd's flags");
         }
-        if let Err(error) = live::discard(&**self.disk) {
+        if self.moving.is_copying.load(Ordering::SeqCst)
+            && let Err(error) = live::discard(&**self.disk)
+        {
             say(&format!("cannot remove the files *.taken-over: {error}"));
         }
-        say(match self.process.is_running() {
+        say(match self.moving.process.is_running() {
             true => {
                 "etcd keeps running, and its data is unchanged. To go on, run this command again"
             }
