@@ -30,7 +30,7 @@ pub(crate) struct Move {
     pub(crate) invocation: Invocation,
     process: Process,
     credentials: Global,
-    /// Until then, any staged files belong to an earlier attempt, which may have killed etcd.
+    /// While this is false, any staged files belong to an earlier attempt, which may have killed etcd.
     is_copying: AtomicBool,
 }
 

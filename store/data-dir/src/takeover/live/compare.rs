@@ -103,7 +103,7 @@ async fn has_same_metadata<R: Runtime>(
     etcd: &dyn Etcd,
 ) -> Result<bool, MoveError> {
     let (applied, digest, compacted) = glance::<R, _>(folders, stored_metadata).await?;
-    // The database can lack its last entry, like a snapshot.
+    // In releases with unreliable snapshots, etcd's database file can also lack its last entry.
     for index in applied.saturating_sub(etcd.has_unreliable_snapshots().into())..=applied {
         advance(standby, etcd, |standby| standby.state.applied_index() >= index).await?;
         let own =

@@ -54,7 +54,7 @@ fn is_curable(error: &TakeoverError) -> bool {
     }
 }
 
-/// etcd may have run again since the interruption.
+/// `None` if etcd was restored or has changed its members since the interruption.
 async fn rest_of_log<R: Runtime>(
     staged: Arc<dyn Disk>,
     folders: &Folders,

@@ -54,7 +54,7 @@ impl Snapshot {
     }
 
     pub(super) async fn remove<R: Runtime>(self) -> io::Result<()> {
-        // The last close of a removed file would free its blocks on this thread.
+        // Freeing the blocks is slow. With the file closed, that happens on the blocking thread.
         drop(self.file);
         R::blocking(move || self.disk.remove(FILE)).await
     }

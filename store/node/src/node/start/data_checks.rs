@@ -63,7 +63,7 @@ async fn ask_majority<R: Runtime>(
     let Some(difference) = checker.difference().await? else { return Ok(()) };
     match checker.standing(tasks).await {
         Standing::Confirmed => Ok(()),
-        // The opponents need this member for their repair. Their mere silence decides nothing.
+        // A member that waits for a repair needs this member for a quorum. A silent member may have the correct data.
         Standing::Undecided if repair::all_wait(&checker.replica, &difference.members).await => {
             checker.check_at_start().await
         }

@@ -103,7 +103,7 @@ pub(super) async fn lagging_witness(mut lab: Lab) -> Checked {
     cluster.kill(current);
     cluster.restart(current);
     if stays_down {
-        // The exit of one member must not decide the dispute for the other.
+        // Both members must exit, although the second one no longer sees a difference.
         let exits =
             [wrong, current].map(|it| lab.await_refusal(it, "no witness", "data inconsistency"));
         return try_join_all(exits).await.map(drop);
