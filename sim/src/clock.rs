@@ -27,6 +27,14 @@ impl openraft_rt::Instant for SimInstant {
     fn now() -> Self {
         context::node().clock.now()
     }
+
+    fn checked_add(&self, duration: Duration) -> Option<Self> {
+        Some(Self { nanos: self.nanos.checked_add(duration.as_nanos().try_into().ok()?)? })
+    }
+
+    fn checked_sub(&self, duration: Duration) -> Option<Self> {
+        Some(Self { nanos: self.nanos.checked_sub(duration.as_nanos().try_into().ok()?)? })
+    }
 }
 
 impl SimInstant {

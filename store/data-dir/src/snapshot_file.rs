@@ -196,7 +196,7 @@ impl<R: Runtime> SnapshotFile<R> {
         let last_applied = pinned.last_applied();
         let stored = codec::decode_stored_membership(last_applied.membership.clone())?;
         let membership = stored.membership();
-        let learners: Vec<u64> = membership.learner_ids().collect();
+        let learners: Vec<u64> = membership.non_write_voter_ids().collect();
         let members = membership.nodes().map(|(id, node)| {
             let attributes = machine.members().get(id).cloned().unwrap_or_default();
             FileMember {

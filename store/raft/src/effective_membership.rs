@@ -69,7 +69,7 @@ fn observation(stored: &StoredMembership) -> Observation {
     Observation::Membership {
         index: stored.log_id().as_ref().map_or(0, |id| id.index),
         voters: voters.map(|set| set.iter().copied().collect()).collect(),
-        learners: membership.learner_ids().collect(),
+        learners: membership.non_write_voter_ids().collect(),
     }
 }
 

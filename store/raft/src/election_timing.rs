@@ -39,7 +39,7 @@ pub fn config(member: &MemberConfig) -> Config {
         purge_batch_size: 64,
         install_snapshot_timeout: 10 * member.election_timeout_ms,
         max_payload_entries: 512,
-        backoff: "50ms 100ms ...1s".to_owned(),
+        backoff: Some("50ms 100ms ...1s".to_owned()),
         ..Config::default()
     }
 }

@@ -8,7 +8,7 @@ use detcd_storage::SnapshotWriter;
 use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt};
 use openraft::raft::{
-    AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest,
     VoteRequest, VoteResponse,
 };
 use prost::Message;
@@ -131,12 +131,12 @@ fn append_request<R: Runtime>(
     })
 }
 
-fn append_response<R: Runtime>(result: StreamAppendResult<C<R>>) -> peer::AppendResponse {
+fn append_response<R: Runtime>(result: AppendResult<C<R>>) -> peer::AppendResponse {
     use peer::append_response::{Matched, Result as Answer};
     let answer = match result {
         Ok(matched) => Answer::Matched(Matched { log_id: matched.map(codec::log_id_to_peer) }),
-        Err(StreamAppendError::Conflict(id)) => Answer::Conflict(codec::log_id_to_peer(id)),
-        Err(StreamAppendError::HigherVote(vote)) => Answer::HigherVote(codec::vote_to_peer(&vote)),
+        Err(AppendError::Conflict { log_id: id, .. }) => Answer::Conflict(codec::log_id_to_peer(id)),
+        Err(AppendError::HigherVote(vote)) => Answer::HigherVote(codec::vote_to_peer(&vote)),
     };
     peer::AppendResponse { result: Some(answer) }
 }
@@ -145,7 +145,7 @@ pub async fn vote<R: Runtime>(
     raft: &Raft<R>,
     request: peer::VoteRequest,
 ) -> Result<peer::VoteResponse, Status> {
-    let response = raft.vote(vote_request::<R>(request)?).await.map_err(stopped)?;
+    let response = raft.vote(vote_request(raft, request).await?).await.map_err(stopped)?;
     Ok(vote_response::<R>(&response))
 }
 
@@ -153,15 +153,19 @@ pub async fn pre_vote<R: Runtime>(
     raft: &Raft<R>,
     request: peer::VoteRequest,
 ) -> Result<peer::VoteResponse, Status> {
-    let response = raft.pre_vote(vote_request::<R>(request)?).await.map_err(stopped)?;
+    let response = raft.pre_vote(vote_request(raft, request).await?).await.map_err(stopped)?;
     Ok(vote_response::<R>(&response))
 }
 
-fn vote_request<R: Runtime>(request: peer::VoteRequest) -> Result<VoteRequest<C<R>>, Status> {
+async fn vote_request<R: Runtime>(raft: &Raft<R>, request: peer::VoteRequest) -> Result<VoteRequest<C<R>>, Status> {
     let vote = request.vote.ok_or_else(|| missing("vote"))?;
     let last_log_id = request.last_log_id.map(codec::log_id_from_peer);
     let mut message = VoteRequest::new(codec::vote_from_peer(vote), last_log_id);
-    message.leadership_transfer = request.leadership_transfer;
+    if request.leadership_transfer {
+        // The request does not name the leader that resigns. It is the leader of the term before the candidate's.
+        let own = raft.with_raft_state(|state| *state.vote_ref()).await.map_err(stopped)?;
+        message.leadership_transfer_from = (own.leader_id.term + 1 == vote.term).then_some(own);
+    }
     Ok(message)
 }
 

@@ -86,7 +86,9 @@ impl<R: Runtime> RaftTypeConfig for TypeConfig<R> {
     type Term = u64;
     type LeaderId = leader_id_std::LeaderId<u64, u64>;
     type Vote = Vote<Self::LeaderId>;
-    type Payload = EntryPayload<Proposal, u64, MemberNode>;
+    type Payload = EntryPayload<Proposal, Membership>;
+    type Membership = Membership;
+    type MembershipEdit = openraft::ChangeMembers<u64, MemberNode>;
     type Entry = openraft::impls::Entry<leader_id_std::CommittedLeaderId<u64>, Self::Payload>;
     type AsyncRuntime = runtime::RaftRuntime<R>;
     type Responder<T>
@@ -106,7 +108,7 @@ pub type LogId = openraft::LogId<leader_id_std::CommittedLeaderId<u64>>;
 pub type RaftVote = Vote<leader_id_std::LeaderId<u64, u64>>;
 /// A membership with the log id of its entry.
 pub type StoredMembership =
-    openraft::StoredMembership<leader_id_std::CommittedLeaderId<u64>, u64, MemberNode>;
+    openraft::StoredMembership<leader_id_std::CommittedLeaderId<u64>, Membership>;
 /// Whether `id` is a voter. During joint consensus, either voter set counts.
 pub fn is_voter(stored: &StoredMembership, id: u64) -> bool {
     stored.membership().get_joint_config().iter().any(|voters| voters.contains(&id))
@@ -114,5 +116,5 @@ pub fn is_voter(stored: &StoredMembership, id: u64) -> bool {
 
 pub type Membership = openraft::Membership<u64, MemberNode>;
 pub type SnapshotMeta =
-    openraft::SnapshotMeta<leader_id_std::CommittedLeaderId<u64>, u64, MemberNode>;
+    openraft::SnapshotMeta<leader_id_std::CommittedLeaderId<u64>, Membership>;
 pub type Snapshot<R> = openraft::alias::SnapshotOf<TypeConfig<R>, applier::SnapshotData<R>>;

@@ -18,7 +18,7 @@ use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError
 use openraft::network::v2::RaftNetworkV2;
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
+    AppendEntriesRequest, SnapshotResponse, AppendResult,
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft_rt::{AsyncRuntime, Select2};
@@ -193,7 +193,7 @@ impl<R: Runtime> Link<R> {
         peer::VoteRequest {
             vote: Some(codec::vote_to_peer(&request.vote)),
             last_log_id: request.last_log_id.map(codec::log_id_to_peer),
-            leadership_transfer: request.leadership_transfer,
+            leadership_transfer: request.leadership_transfer_from.is_some(),
             cluster_id: self.peers.cluster_id(),
             recipient: self.target,
         }
@@ -244,7 +244,7 @@ impl<R: Runtime> Link<R> {
         &mut self,
         request: &AppendEntriesRequest<C<R>>,
         interval: Duration,
-    ) -> Result<StreamAppendResult<C<R>>, RPCError<C<R>>> {
+    ) -> Result<AppendResult<C<R>>, RPCError<C<R>>> {
         self.note_request();
         let result = self.send_heartbeat(request, interval).await;
         self.note(&result);
@@ -278,7 +278,7 @@ impl<R: Runtime> Link<R> {
         &mut self,
         request: &AppendEntriesRequest<C<R>>,
         interval: Duration,
-    ) -> Result<StreamAppendResult<C<R>>, RPCError<C<R>>> {
+    ) -> Result<AppendResult<C<R>>, RPCError<C<R>>> {
         let message = append_request::<R>(request, self.peers.cluster_id(), self.target);
         let (responses, covered) = (self.responses(request), Covered::by(&message));
         let Some(heartbeats) = &mut self.heartbeats else { return self.ask(request).await };
@@ -313,7 +313,7 @@ impl<R: Runtime> Link<R> {
     pub(super) async fn ask(
         &self,
         request: &AppendEntriesRequest<C<R>>,
-    ) -> Result<StreamAppendResult<C<R>>, RPCError<C<R>>> {
+    ) -> Result<AppendResult<C<R>>, RPCError<C<R>>> {
         let message = append_request::<R>(request, self.peers.cluster_id(), self.target);
         let responses = self.responses(request);
         let (epoch, kept) = self.peers.stream_pool().take(self.target);
@@ -400,7 +400,7 @@ struct AppendResponses<R: Runtime> {
 }
 
 impl<R: Runtime> AppendResponses<R> {
-    async fn next(&mut self) -> Option<Result<StreamAppendResult<C<R>>, RPCError<C<R>>>> {
+    async fn next(&mut self) -> Option<Result<AppendResult<C<R>>, RPCError<C<R>>>> {
         match self.answers.next().await {
             Some(Ok(response)) => {
                 let covered = self.unanswered.try_recv().ok();
@@ -429,11 +429,11 @@ impl<R: Runtime> RaftNetworkV2<C<R>> for Link<R> {
         &mut self,
         request: AppendEntriesRequest<C<R>>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<C<R>>, RPCError<C<R>>> {
+    ) -> Result<AppendResult<C<R>>, RPCError<C<R>>> {
         let once = Box::pin(futures_util::stream::once(async move { request }));
         let mut answers = self.stream_append(once, option).await?;
         match answers.next().await {
-            Some(result) => Ok(result?.into()),
+            Some(result) => result,
             None => Err(malformed::<R>("an append stream ended without an answer")),
         }
     }
@@ -445,7 +445,7 @@ impl<R: Runtime> RaftNetworkV2<C<R>> for Link<R> {
         option: RPCOption,
     ) -> BoxFuture<
         's,
-        Result<BoxStream<'s, Result<StreamAppendResult<C<R>>, RPCError<C<R>>>>, RPCError<C<R>>>,
+        Result<BoxStream<'s, Result<AppendResult<C<R>>, RPCError<C<R>>>>, RPCError<C<R>>>,
     >
     where
         S: Stream<Item = AppendEntriesRequest<C<R>>> + Send + Unpin + 'static,

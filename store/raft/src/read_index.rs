@@ -12,7 +12,7 @@ use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use openraft::ServerState;
-use openraft::raft::{AppendEntriesRequest, StreamAppendError};
+use openraft::raft::{AppendEntriesRequest, AppendError};
 use openraft_rt::{AsyncRuntime, Instant, Select2, WatchReceiver};
 
 use super::leader_ops::LeaderError;
@@ -202,7 +202,7 @@ pub(super) async fn follows<R: Runtime>(
     let heartbeat =
         AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
     match links.control_link(voter, &node).ask(&heartbeat).await {
-        Ok(Err(StreamAppendError::HigherVote(_))) => Confirmed::No,
+        Ok(Err(AppendError::HigherVote(_))) => Confirmed::No,
         // Even a log conflict shows that the voter accepts this leader.
         Ok(_) => Confirmed::Yes,
         Err(_) => Confirmed::Unknown,

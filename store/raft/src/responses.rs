@@ -7,7 +7,7 @@ use detcd_api::peer;
 use detcd_api::peer::append_response::Result as Answer;
 use detcd_runtime::Runtime;
 use detcd_wal as wal;
-use openraft::raft::{StreamAppendError, StreamAppendResult};
+use openraft::raft::{AppendError, AppendResult};
 
 use super::peers::Peers;
 use super::plausibility::{Covered, Flaw, check_reported_id, check_reported_vote};
@@ -53,7 +53,7 @@ impl<R: Runtime> Responses<R> {
         &self,
         covered: Option<Covered>,
         response: peer::AppendResponse,
-    ) -> Result<StreamAppendResult<TypeConfig<R>>, Flaw> {
+    ) -> Result<AppendResult<TypeConfig<R>>, Flaw> {
         let checked = covered.map_or(Err("a response has no request"), |it| it.check(&response));
         checked.inspect_err(|flaw| self.peers.report_violation(self.follower, flaw))?;
         self.read(response)
@@ -62,7 +62,7 @@ impl<R: Runtime> Responses<R> {
     pub(super) fn read(
         &self,
         response: peer::AppendResponse,
-    ) -> Result<StreamAppendResult<TypeConfig<R>>, Flaw> {
+    ) -> Result<AppendResult<TypeConfig<R>>, Flaw> {
         let last = || self.log.last().map(codec::log_id).map(codec::log_id_to_peer);
         match response.result.ok_or("an append response without a result")? {
             Answer::Matched(matched) => {
@@ -82,11 +82,11 @@ impl<R: Runtime> Responses<R> {
                                 rolled back? It receives them again";
                     self.peers.report_violation(self.follower, loss);
                 }
-                Ok(Err(StreamAppendError::Conflict(codec::log_id_from_peer(id))))
+                Ok(Err(AppendError::Conflict { log_id: codec::log_id_from_peer(id), hint: None }))
             }
             Answer::HigherVote(vote) => {
                 check_reported_vote(vote, self.peers.member_id(), self.term)?;
-                Ok(Err(StreamAppendError::HigherVote(codec::vote_from_peer(vote))))
+                Ok(Err(AppendError::HigherVote(codec::vote_from_peer(vote))))
             }
         }
     }
