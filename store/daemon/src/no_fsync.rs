@@ -47,6 +47,10 @@ impl File for Unsynced<dyn File> {
         self.0.read_at(offset, buffer)
     }
 
+    fn read_uncached_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        self.0.read_uncached_at(offset, buffer)
+    }
+
     fn write_at(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         self.0.write_at(offset, data)
     }

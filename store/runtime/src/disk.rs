@@ -52,6 +52,10 @@ pub trait File: Send + Sync + Debug + 'static {
         let _ = (offset, buffer);
         false
     }
+    /// Like [`Self::read_at`], but reads the device even if the operating system has the data in memory.
+    fn read_uncached_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        self.read_at(offset, buffer)
+    }
     /// Writes all of `data` at `offset` and extends the file if necessary.
     fn write_at(&self, offset: u64, data: &[u8]) -> io::Result<()>;
     /// Makes all writes and the length durable.

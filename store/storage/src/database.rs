@@ -258,7 +258,8 @@ impl Database {
     /// Checks that a restart could read the manifest. A storage that repairs itself writes a damaged one anew.
     pub(super) fn verify_root(&self) -> Result<(), Error> {
         let open = |manifest: &Manifest| {
-            let stored = Manifest::open(&*self.disk)?.filter(|stored| stored.len == manifest.len);
+            let stored =
+                Manifest::open_uncached(&*self.disk)?.filter(|stored| stored.len == manifest.len);
             stored.ok_or_else(|| damaged(STATE_FILE, "the header differs from its last write"))
         };
         let stored = self.write(|writer| match &writer.root {

@@ -122,17 +122,23 @@ impl Drop for Claim {
 pub(super) struct NamedFile {
     file: Arc<dyn File>,
     name: String,
+    is_uncached: bool,
 }
 
 impl NamedFile {
     pub(super) fn open(disk: &dyn Disk, name: &str) -> Result<Self, Error> {
         let file = disk.open(name, false).map_err(io_error(name, "open the file"))?;
-        Ok(Self { file, name: name.to_owned() })
+        Ok(Self { file, name: name.to_owned(), is_uncached: false })
     }
 
     pub(super) fn create(disk: &dyn Disk, name: &str) -> Result<Self, Error> {
         let file = disk.open(name, true).map_err(io_error(name, "create the file"))?;
-        Ok(Self { file, name: name.to_owned() })
+        Ok(Self { file, name: name.to_owned(), is_uncached: false })
+    }
+
+    /// The same file, with reads that reach the device.
+    pub(super) fn uncached(&self) -> Self {
+        Self { is_uncached: true, ..self.clone() }
     }
 
     pub(super) fn len(&self) -> Result<u64, Error> {
@@ -144,7 +150,11 @@ impl NamedFile {
     }
 
     pub(super) fn read(&self, offset: u64, buffer: &mut [u8]) -> Result<(), Error> {
-        self.file.read_at(offset, buffer).map_err(|error| match error.kind() {
+        let read = match self.is_uncached {
+            true => self.file.read_uncached_at(offset, buffer),
+            false => self.file.read_at(offset, buffer),
+        };
+        read.map_err(|error| match error.kind() {
             ErrorKind::UnexpectedEof => self.damaged("the file is too short"),
             _ => io_error(&self.name, "read")(error),
         })

@@ -7,7 +7,7 @@ use detcd_machine::Revision;
 
 use super::database::Database;
 use super::error::Error;
-use super::history::{History, after};
+use super::history::{History, Segment, after};
 
 /// The progress of one pass.
 #[derive(Debug, Clone, Copy)]
@@ -43,15 +43,17 @@ impl Scrub {
             }
             return database.verify_root().map(|()| None);
         };
-        let mut left = bytes;
-        let next = History { segments: vec![segment.clone()] }.blocks(self.next, |_, block| {
-            left = left.saturating_sub(block.bytes.len());
-            Ok(if left == 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+        let next = segment.verify_on_device(|segment| {
+            let mut left = bytes;
+            History { segments: vec![segment.clone().into()] }.blocks(self.next, |_, block| {
+                left = left.saturating_sub(block.bytes.len());
+                Ok(if left == 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+            })
         })?;
         if let Some(next) = next.filter(|next| *next <= segment.layout.last) {
             return Ok(Some(Self { next, ..self }));
         }
-        segment.verify_key_pages()?;
+        segment.verify_on_device(Segment::verify_key_pages)?;
         let last = self.last.filter(|last| *last > segment.layout.last);
         Ok(Some(Self { next: after(segment.layout.last), last, ..self }))
     }

@@ -2,9 +2,11 @@
 
 use std::fs;
 use std::io::{self, Read as _};
-use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
-use std::path::{Path, PathBuf};
+use std::os::unix::fs::{DirBuilderExt, FileExt};
+use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
+
+use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags};
 
 use crate::{Disk, File};
 
@@ -13,15 +15,17 @@ pub const LOCK_FILE: &str = "lock";
 
 /// Modes of new directories and files. Only the owner can read the data. The umask can restrict access further.
 pub(super) const DIRECTORY_MODE: u32 = 0o700;
-const FILE_MODE: u32 = 0o600;
+const FILE_MODE: Mode = Mode::RUSR.union(Mode::WUSR);
 
 /// Maximum size of a file that `read_outside` accepts. The largest such files are certificate revocation lists.
 const OUTSIDE_BYTES_MAX: u64 = 64 << 20;
 
 /// A directory that only one process can use at a time.
+///
+/// All calls use one handle of the directory. So a volume that is mounted on its path later gets none of its files.
 #[derive(Debug)]
 pub struct DirectoryDisk {
-    path: PathBuf,
+    directory: fs::File,
     lock: Arc<Lock>,
     is_marked: bool,
     /// A failed sync may have lost the names that other threads have created, so their syncs must fail too.
@@ -33,18 +37,27 @@ pub struct DirectoryDisk {
 #[derive(Debug)]
 struct Lock(fs::File);
 
-pub(super) fn open_file(path: &Path, create: bool) -> io::Result<fs::File> {
-    let mut options = fs::OpenOptions::new();
-    options.read(true).write(true).create(create).truncate(false).mode(FILE_MODE).open(path)
+pub(super) fn open_file(directory: &fs::File, name: &str, create: bool) -> io::Result<fs::File> {
+    let mut flags = OFlags::RDWR | OFlags::CLOEXEC;
+    flags.set(OFlags::CREATE, create);
+    Ok(rustix::fs::openat(directory, name, flags, FILE_MODE)?.into())
 }
 
 /// The names of all files except the lock, sorted.
-pub(super) fn file_names(directory: &Path) -> io::Result<Vec<String>> {
+pub(super) fn file_names(directory: &fs::File) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
-    for entry in fs::read_dir(directory)? {
+    for entry in Dir::read_from(directory)? {
         let entry = entry?;
-        if entry.file_type()?.is_file() && entry.file_name() != LOCK_FILE {
-            names.push(entry.file_name().to_string_lossy().into_owned());
+        let kind = match entry.file_type() {
+            FileType::Unknown => FileType::from_raw_mode(
+                rustix::fs::statat(directory, entry.file_name(), AtFlags::SYMLINK_NOFOLLOW)?
+                    .st_mode,
+            ),
+            kind => kind,
+        };
+        let name = entry.file_name().to_string_lossy();
+        if kind == FileType::RegularFile && name != LOCK_FILE {
+            names.push(name.into_owned());
         }
     }
     names.sort();
@@ -66,7 +79,8 @@ impl DirectoryDisk {
             let parent = directory.parent().filter(|parent| !parent.as_os_str().is_empty());
             fs::File::open(parent.unwrap_or(Path::new(".")))?.sync_all()?;
         }
-        let lock = open_file(&path.join(LOCK_FILE), true)?;
+        let directory = fs::File::open(path)?;
+        let lock = open_file(&directory, LOCK_FILE, true)?;
         lock.try_lock().map_err(|error| match error {
             fs::TryLockError::WouldBlock => {
                 io::Error::new(io::ErrorKind::WouldBlock, "it is in use by another process")
@@ -74,7 +88,7 @@ impl DirectoryDisk {
             fs::TryLockError::Error(error) => error,
         })?;
         Ok(Self {
-            path: path.to_owned(),
+            directory,
             lock: Arc::new(Lock(lock)),
             is_marked: false,
             has_failed_sync: false.into(),
@@ -99,22 +113,22 @@ impl Drop for Lock {
 impl Disk for DirectoryDisk {
     fn open(&self, name: &str, create: bool) -> io::Result<Arc<dyn File>> {
         if create && self.is_marked {
-            super::write_etcd_marks(&self.path)?;
+            super::etcd_marks::write_in(&self.directory)?;
         }
-        let file = open_file(&self.path.join(name), create)?;
+        let file = open_file(&self.directory, name, create)?;
         Ok(Arc::new(DirectoryFile { file, _lock: Some(Arc::clone(&self.lock)) }))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        fs::rename(self.path.join(from), self.path.join(to))
+        Ok(rustix::fs::renameat(&self.directory, from, &self.directory, to)?)
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        fs::remove_file(self.path.join(name))
+        Ok(rustix::fs::unlinkat(&self.directory, name, AtFlags::empty())?)
     }
 
     fn list(&self) -> io::Result<Vec<String>> {
-        file_names(&self.path)
+        file_names(&self.directory)
     }
 
     fn sync_dir(&self) -> io::Result<()> {
@@ -122,7 +136,7 @@ impl Disk for DirectoryDisk {
         if *has_failed {
             return Err(io::Error::other("an earlier sync of the directory failed"));
         }
-        fs::File::open(&self.path)?.sync_all().inspect_err(|_| *has_failed = true)
+        self.directory.sync_all().inspect_err(|_| *has_failed = true)
     }
 
     fn read_outside(&self, path: &str) -> io::Result<Vec<u8>> {
@@ -172,6 +186,11 @@ impl File for DirectoryFile {
             == Ok(len)
     }
 
+    #[cfg(target_os = "linux")]
+    fn read_uncached_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        super::direct_read::read_at(&self.file, offset, buffer)
+    }
+
     fn write_at(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         self.file.write_all_at(data, offset)
     }
@@ -194,6 +213,25 @@ mod tests {
         drop(disk);
         DirectoryDisk::open(&path).unwrap();
         fs::remove_dir_all(path).unwrap();
+    }
+
+    #[test]
+    fn a_directory_that_takes_over_the_path_gets_no_files() {
+        let base = std::env::temp_dir().join(format!("detcd-handle-{}", std::process::id()));
+        let (path, moved) = (base.join("member"), base.join("moved"));
+        let disk = DirectoryDisk::open(&path).unwrap().with_etcd_marks();
+        fs::rename(&path, &moved).unwrap();
+        fs::create_dir(&path).unwrap();
+        for name in ["kept", "removed"] {
+            disk.open(name, true).unwrap();
+        }
+        disk.rename("kept", "renamed").unwrap();
+        disk.remove("removed").unwrap();
+        disk.sync_dir().unwrap();
+        assert_eq!(disk.list().unwrap(), ["renamed", "snap"]);
+        assert!(moved.join("renamed").exists());
+        assert_eq!(fs::read_dir(&path).unwrap().count(), 0);
+        fs::remove_dir_all(base).unwrap();
     }
 
     #[test]

@@ -5,9 +5,11 @@
 //! instead of saving a useless file.
 
 use std::io::Write as _;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::{fs, io};
+
+use rustix::fs::{AtFlags, FileType, Mode, OFlags};
+use rustix::io::Errno;
 
 use super::disk::{DIRECTORY_MODE, open_file};
 
@@ -21,22 +23,30 @@ const NOTE: &str = "This is a data directory of detcd. etcd cannot start here, a
 
 /// Creates the marks that are missing in `member`. Does nothing while etcd's folder `snap` is there.
 pub fn write_etcd_marks(member: &Path) -> io::Result<()> {
-    if member.join(SNAP).is_dir() || has_marks(member) {
+    write_in(&fs::File::open(member)?)
+}
+
+pub(super) fn write_in(member: &fs::File) -> io::Result<()> {
+    let is = |name, kind| {
+        rustix::fs::statat(member, name, AtFlags::empty())
+            .is_ok_and(|it| FileType::from_raw_mode(it.st_mode) == kind)
+    };
+    let has_marks = [SNAP, WAL_NOTE].iter().all(|name| is(*name, FileType::RegularFile));
+    if has_marks || is(SNAP, FileType::Directory) {
         return Ok(());
     }
-    write_note(&member.join(SNAP))?;
-    fs::DirBuilder::new().recursive(true).mode(DIRECTORY_MODE).create(member.join(WAL))?;
-    write_note(&member.join(WAL_NOTE))?;
-    fs::File::open(member.join(WAL))?.sync_all()?;
-    fs::File::open(member)?.sync_all()
+    write_note(member, SNAP)?;
+    match rustix::fs::mkdirat(member, WAL, Mode::from_raw_mode(DIRECTORY_MODE as _)) {
+        Err(Errno::EXIST) => {}
+        created => created?,
+    }
+    write_note(member, WAL_NOTE)?;
+    rustix::fs::fsync(rustix::fs::openat(member, WAL, OFlags::CLOEXEC, Mode::empty())?)?;
+    member.sync_all()
 }
 
-fn has_marks(member: &Path) -> bool {
-    [SNAP, WAL_NOTE].iter().all(|name| member.join(name).is_file())
-}
-
-fn write_note(path: &Path) -> io::Result<()> {
-    let mut file = open_file(path, true)?;
+fn write_note(member: &fs::File, name: &str) -> io::Result<()> {
+    let mut file = open_file(member, name, true)?;
     file.write_all(NOTE.as_bytes())?;
     file.sync_all()
 }

@@ -7,6 +7,8 @@
 )]
 
 mod descriptors;
+#[cfg(target_os = "linux")]
+mod direct_read;
 mod disk;
 mod etcd_marks;
 mod memory;

@@ -41,7 +41,7 @@ impl Disk for ReadOnlyDirectory {
     }
 
     fn list(&self) -> io::Result<Vec<String>> {
-        match file_names(&self.path) {
+        match std::fs::File::open(&self.path).and_then(|directory| file_names(&directory)) {
             Err(error) if matches!(error.kind(), NotFound | NotADirectory) => Ok(Vec::new()),
             names => names,
         }

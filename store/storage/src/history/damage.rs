@@ -21,6 +21,8 @@ const PATCHES_MAX: usize = 1024;
 pub(super) struct Patches {
     blocks: Mutex<BTreeMap<usize, Arc<Patch>>>,
     has_damaged_keys: AtomicBool,
+    /// Whether the device has damage that the page cache still hides.
+    has_hidden_damage: AtomicBool,
 }
 
 impl Patches {
@@ -63,7 +65,22 @@ impl Damage {
 
 impl Segment {
     pub(crate) fn is_patched(&self) -> bool {
-        self.patches.has_damaged_keys.load(Ordering::Relaxed) || !self.patches.blocks().is_empty()
+        let Patches { has_damaged_keys, has_hidden_damage, .. } = &*self.patches;
+        [has_damaged_keys, has_hidden_damage].iter().any(|it| it.load(Ordering::Relaxed))
+            || !self.patches.blocks().is_empty()
+    }
+
+    /// Runs `verify` on the device's content. If only the page cache has intact data, a rewrite saves that data.
+    pub(crate) fn verify_on_device<T>(
+        &self,
+        verify: impl Fn(&Self) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        verify(&Self { file: self.file.uncached(), ..self.clone() }).or_else(|error| {
+            let verified = verify(self)?;
+            tracing::warn!(%error, "rewriting a damaged file from the page cache");
+            self.patches.has_hidden_damage.store(true, Ordering::Relaxed);
+            Ok(verified)
+        })
     }
 
     pub(crate) fn has_patch(&self, at: usize) -> bool {

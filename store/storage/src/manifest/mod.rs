@@ -53,7 +53,16 @@ impl Manifest {
 
     /// Reads the header; `None` if the file is no manifest.
     pub(crate) fn open(disk: &dyn Disk) -> Result<Option<Self>, Error> {
-        let (file, mut header) = (NamedFile::open(disk, STATE_FILE)?, [0; RECORDS_START as usize]);
+        Self::read(NamedFile::open(disk, STATE_FILE)?)
+    }
+
+    /// Like [`Self::open`], but all reads reach the device.
+    pub(crate) fn open_uncached(disk: &dyn Disk) -> Result<Option<Self>, Error> {
+        Self::read(NamedFile::open(disk, STATE_FILE)?.uncached())
+    }
+
+    fn read(file: NamedFile) -> Result<Option<Self>, Error> {
+        let mut header = [0; RECORDS_START as usize];
         let len = file.len()?.clamp(FIELDS_BYTES as u64, RECORDS_START);
         file.read(0, &mut header[..len as usize])?;
         let Some(mut fields) = header.strip_prefix(MANIFEST_MAGIC) else { return Ok(None) };
