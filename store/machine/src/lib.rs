@@ -10,6 +10,7 @@
 
 mod alarm;
 mod auth;
+mod check;
 mod cluster;
 mod command;
 mod compaction;
@@ -35,6 +36,7 @@ pub use alarm::{Alarm, AlarmCommand, AlarmKind};
 pub use auth::{
     Auth, AuthCommand, AuthRejection, Permission, PermissionKind, Requester, Role, User,
 };
+pub use check::Fingerprint;
 pub use cluster::{ClusterCommand, Version, VersionError};
 pub use command::{
     Command, Compact, Compare, CompareResult, CompareTarget, DeleteRange, MemberAttributes, Put,

@@ -85,7 +85,7 @@ impl Machine {
         self.compaction.revision()
     }
 
-    /// Digest of all applied commands. Members with the same applied index have the same digest, no matter when they
+    /// Digest of the commands since the last check. Members with the same applied index have the same digest, no matter when they
     /// flushed, compacted or restored their data.
     #[must_use]
     pub fn digest(&self) -> u64 {
@@ -214,7 +214,10 @@ impl Machine {
             Command::DeleteRange(delete) => self.delete_range(delete, rows),
             Command::Txn(txn) => self.txn(txn, rows),
             Command::Compact(compact) => self.compact(*compact),
-            Command::SetMember(member) => self.set_member(member),
+            Command::SetMember(member) => match command.as_check() {
+                Some(id) => self.begin_check(id, member),
+                None => self.set_member(member),
+            },
             Command::Auth(command) => self.change_auth(command),
             Command::Alarm(alarm) => self.alarm(*alarm),
             Command::Lease(lease) => self.apply_lease(lease, rows),
@@ -279,6 +282,17 @@ impl Machine {
     fn set_member(&mut self, member: &MemberAttributes) -> Applied {
         let changes = self.cluster.set_member(member, &mut self.digest);
         self.applied(Outcome::SetMember, Vec::new(), changes)
+    }
+
+    fn begin_check(&mut self, id: u64, check: &MemberAttributes) -> Applied {
+        self.digest = Digest::restore(id);
+        let changes = self.set_local_attributes(check);
+        self.applied(Outcome::SetMember, Vec::new(), changes)
+    }
+
+    /// Stores attributes without adding them to the digest.
+    pub(crate) fn set_local_attributes(&mut self, member: &MemberAttributes) -> Vec<Change> {
+        self.cluster.store_member(member)
     }
 
     fn change_auth(&mut self, command: &AuthCommand) -> Applied {

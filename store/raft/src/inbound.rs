@@ -8,14 +8,15 @@ use detcd_storage::SnapshotWriter;
 use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt};
 use openraft::raft::{
-    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest,
+    VoteResponse,
 };
 use prost::Message;
 use tonic::Status;
 
 use super::applier::{SnapshotData, snapshot_meta};
-use super::{Raft, Snapshot, TypeConfig, codec};
+use super::log_store::NOBODY;
+use super::{Raft, RaftVote, Snapshot, TypeConfig, codec};
 
 type C<R> = TypeConfig<R>;
 
@@ -135,7 +136,9 @@ fn append_response<R: Runtime>(result: AppendResult<C<R>>) -> peer::AppendRespon
     use peer::append_response::{Matched, Result as Answer};
     let answer = match result {
         Ok(matched) => Answer::Matched(Matched { log_id: matched.map(codec::log_id_to_peer) }),
-        Err(AppendError::Conflict { log_id: id, .. }) => Answer::Conflict(codec::log_id_to_peer(id)),
+        Err(AppendError::Conflict { log_id: id, .. }) => {
+            Answer::Conflict(codec::log_id_to_peer(id))
+        }
         Err(AppendError::HigherVote(vote)) => Answer::HigherVote(codec::vote_to_peer(&vote)),
     };
     peer::AppendResponse { result: Some(answer) }
@@ -157,7 +160,24 @@ pub async fn pre_vote<R: Runtime>(
     Ok(vote_response::<R>(&response))
 }
 
-async fn vote_request<R: Runtime>(raft: &Raft<R>, request: peer::VoteRequest) -> Result<VoteRequest<C<R>>, Status> {
+/// Keeps this member from voting in `term`, and from following the leaders of earlier terms. Does nothing if the member
+/// has reached that term.
+pub async fn abstain<R: Runtime>(raft: &Raft<R>, term: u64) -> Result<(), Status> {
+    let reading = raft.with_raft_state(|state| (*state.vote_ref(), state.log_ids.last().copied()));
+    let (own, last_log_id) = reading.await.map_err(stopped)?;
+    if own.leader_id.term < term {
+        let vote = RaftVote::new(term, NOBODY);
+        // The transfer overrides the lease of the leader in the stored vote.
+        let request = VoteRequest { vote, last_log_id, leadership_transfer_from: Some(own) };
+        raft.vote(request).await.map_err(stopped)?;
+    }
+    Ok(())
+}
+
+async fn vote_request<R: Runtime>(
+    raft: &Raft<R>,
+    request: peer::VoteRequest,
+) -> Result<VoteRequest<C<R>>, Status> {
     let vote = request.vote.ok_or_else(|| missing("vote"))?;
     let last_log_id = request.last_log_id.map(codec::log_id_from_peer);
     let mut message = VoteRequest::new(codec::vote_from_peer(vote), last_log_id);

@@ -13,6 +13,7 @@ pub mod codec;
 mod during_term;
 mod effective_membership;
 mod election_timing;
+mod generations;
 mod heartbeats;
 pub mod inbound;
 mod leader_commit;
@@ -54,13 +55,14 @@ use openraft::{EntryPayload, RaftTypeConfig, Vote};
 
 pub use self::applier::Applier;
 pub use self::election_timing::config;
+pub use self::generations::CallGenerations;
 pub use self::leader_contact::{LeaderContact, LeaderStream};
 pub use self::leader_of::{leader_of, leads};
 pub use self::peer_meter::{PeerMeter, PeerMeters};
 pub use self::proposal::{Proposal, Reply};
 pub use self::read_index::quorum_silence;
 pub use self::send_snapshot::snapshot_chunks;
-pub use self::ticks::pace_ticks;
+pub use self::ticks::{pace_ticks, pace_ticks_while};
 pub use self::unavailable::Unavailable;
 
 /// What a membership entry contains about one member.
@@ -115,6 +117,5 @@ pub fn is_voter(stored: &StoredMembership, id: u64) -> bool {
 }
 
 pub type Membership = openraft::Membership<u64, MemberNode>;
-pub type SnapshotMeta =
-    openraft::SnapshotMeta<leader_id_std::CommittedLeaderId<u64>, Membership>;
+pub type SnapshotMeta = openraft::SnapshotMeta<leader_id_std::CommittedLeaderId<u64>, Membership>;
 pub type Snapshot<R> = openraft::alias::SnapshotOf<TypeConfig<R>, applier::SnapshotData<R>>;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Debug;
 use std::io;
-use std::ops::{Bound, RangeBounds};
+use std::ops::{Bound, Range, RangeBounds, RangeInclusive};
 use std::sync::{Arc, Mutex};
 
 use detcd_runtime::Runtime;
@@ -16,6 +16,7 @@ use openraft::{EntryPayload, OptionalSend, RaftLogReader, RaftTypeConfig};
 use tokio::sync::oneshot;
 
 use super::effective_membership::EffectiveMembership;
+use super::generations::LoggedGenerations;
 use super::snapshot_transfers::SnapshotTransfers;
 use super::stored_vote::StoredVote;
 use super::{Entry, LogId, MemberNode, Membership, RaftVote, StoredMembership, TypeConfig, codec};
@@ -23,7 +24,7 @@ use crate::observer::{Observation, Observer, Vote};
 
 /// A placeholder candidate id that no member has. Voting for it keeps this member from voting for a real candidate in
 /// the same term.
-const NOBODY: u64 = 0;
+pub(super) const NOBODY: u64 = 0;
 /// The size of the log's cache, divided by this number, is the maximum number of decoded entries in memory. These
 /// entries serve most reads, because applying and replicating usually need the newest entries.
 const BYTES_PER_RECENT_ENTRY: usize = 4096;
@@ -35,6 +36,7 @@ const READS_PER_CACHE: usize = 16;
 pub struct LogStore<R: Runtime> {
     log: wal::Log<R>,
     observer: Arc<dyn Observer>,
+    generations: LoggedGenerations,
     shared: Arc<Mutex<Shared<R>>>,
 }
 
@@ -70,7 +72,8 @@ impl<R: Runtime> LogStore<R> {
             recent_bytes_max: log.options().cache_bytes_max,
             effective: EffectiveMembership::default(),
         };
-        Ok(Self { log, observer, shared: Arc::new(Mutex::new(shared)) })
+        let generations = LoggedGenerations::default();
+        Ok(Self { log, observer, generations, shared: Arc::new(Mutex::new(shared)) })
     }
 
     fn shared(&self) -> std::sync::MutexGuard<'_, Shared<R>> {
@@ -97,6 +100,36 @@ impl<R: Runtime> LogStore<R> {
 
     pub(super) fn transfers(&self) -> SnapshotTransfers {
         self.shared().transfers.clone()
+    }
+
+    /// Finds the generations in the entries after `applied`.
+    pub(super) async fn generations_after(&self, applied: u64) -> io::Result<LoggedGenerations> {
+        self.visit(applied + 1..u64::MAX, |entry| self.generations.append::<R>(entry)).await?;
+        Ok(self.generations.clone())
+    }
+
+    /// A checksum of the terms and commands in `range`; `None` unless the log has all these entries.
+    pub async fn checksum(&self, range: RangeInclusive<u64>) -> Option<u32> {
+        let (mut crc, end) = (0, range.end().checked_add(1)?);
+        let visiting = self.visit(*range.start()..end, |entry| {
+            crc = crc32c::crc32c_append(crc, &entry.log_id.leader_id.term.to_be_bytes());
+            if let EntryPayload::Normal(proposal) = &entry.payload {
+                crc = crc32c::crc32c_append(crc, proposal.bytes());
+            }
+        });
+        (visiting.await.ok()? == end).then_some(crc)
+    }
+
+    /// Passes the entries of `range` to `take` until one is missing. Returns the index after the last one.
+    async fn visit(&self, range: Range<u64>, mut take: impl FnMut(&Entry<R>)) -> io::Result<u64> {
+        let (mut next, end) = (range.start, self.log.last().map_or(0, |last| last.index + 1));
+        while next < end.min(range.end) {
+            let part = self.read(next, end.min(range.end)).await?;
+            let Some(last) = part.last() else { break };
+            next = last.index() + 1;
+            part.iter().for_each(&mut take);
+        }
+        Ok(next)
     }
 
     /// Sets the last committed membership and the effective membership at startup.
@@ -409,6 +442,7 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
                 if let Some(observation) = shared.effective.append::<R>(&entry) {
                     self.observer.observe(observation);
                 }
+                self.generations.append::<R>(&entry);
                 shared.push_recent(entry);
             }
         }
@@ -434,6 +468,7 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
         if let Some(observation) = observation {
             self.observer.observe(observation);
         }
+        self.generations.retain(|index| last.is_some_and(|last| index <= last.index));
         let end = last.map(codec::position);
         self.observer.observe(Observation::Truncated {
             index: end.map_or(0, |end| end.index),
@@ -456,8 +491,10 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
         if self.log.last().is_none_or(|last| last.index < upto.index || codec::log_id(last) < upto)
         {
             self.shared().clear_recent();
+            self.generations.retain(|_| false);
             self.log.install(upto_position).await.map_err(fatal)?;
         } else {
+            self.generations.retain(|index| index > upto.index);
             // openraft's loop also sends heartbeats, so it must not wait for a slow disk. The next append reports a
             // failed log.
             let purging = self.log.purge(upto_position).now_or_never();

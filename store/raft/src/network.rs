@@ -18,8 +18,8 @@ use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError
 use openraft::network::v2::RaftNetworkV2;
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory};
 use openraft::raft::{
-    AppendEntriesRequest, SnapshotResponse, AppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft_rt::{AsyncRuntime, Select2};
 use tonic::{Response, Status, Streaming};
@@ -316,6 +316,7 @@ impl<R: Runtime> Link<R> {
     ) -> Result<AppendResult<C<R>>, RPCError<C<R>>> {
         let message = append_request::<R>(request, self.peers.cluster_id(), self.target);
         let responses = self.responses(request);
+        self.peers.forget_replaced(self.target);
         let (epoch, kept) = self.peers.stream_pool().take(self.target);
         let asking = async {
             if let Some(mut exchange) = kept

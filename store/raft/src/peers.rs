@@ -5,19 +5,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use detcd_api::peer::peer_client::PeerClient;
 use detcd_config::Url;
 use detcd_runtime::Runtime;
+use detcd_runtime::stop::Stop;
 use detcd_state::State;
 use detcd_telemetry::throttle::KeyedThrottle;
 use detcd_tls::Dialer;
 use detcd_transport::{self as transport, Channel, KeepAlive};
 use openraft_rt::AsyncRuntime;
 use tokio::sync::Mutex as AsyncMutex;
+use tonic::{Code, Status};
 
+use super::generations::{CallGenerations, LoggedGenerations};
+use super::log_store::LogStore;
 use super::metered::Metered;
 use super::peer_meter::PeerMeters;
 use super::plausibility::Flaw;
@@ -27,6 +32,9 @@ use crate::observer::Observer;
 
 /// Maximum size of a message between members: a batch of entries, each at most as large as a request.
 pub const PEER_MESSAGE_BYTES_MAX: usize = 512 << 20;
+
+/// The text with which members refuse the calls of a removed member.
+pub const REMOVED: &str = "the member has been permanently removed from the cluster";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Purpose {
@@ -46,11 +54,14 @@ fn living(channel: &Option<Channel>) -> Option<Channel> {
 pub struct Peers<R: Runtime> {
     inner: Arc<Inner>,
     local: Option<Arc<Local<R>>>,
+    logged: LoggedGenerations,
 }
 
 /// The member that owns the connections.
 struct Local<R: Runtime> {
     id: u64,
+    /// The generation of the data directory when this process opened it.
+    generation: u64,
     state: Arc<State<R>>,
     observer: Arc<dyn Observer>,
     violations: KeyedThrottle<R, Flaw>,
@@ -64,16 +75,20 @@ struct Inner {
     slots: Mutex<BTreeMap<(u64, Purpose), Slot>>,
     /// Idle streams for append requests without entries.
     stream_pool: Pool<AppendStream>,
+    /// The generations for which those streams were opened, unless they are 0.
+    pooled: Mutex<BTreeMap<u64, u64>>,
     /// The addresses of the members in the newest membership.
     addresses: Mutex<BTreeMap<u64, MemberNode>>,
     /// The members whose connection has been logged, and that have had no outage since.
     established: Mutex<BTreeSet<u64>>,
     meters: PeerMeters,
+    removed: Stop,
+    withholds_snapshots: AtomicBool,
 }
 
 impl<R: Runtime> Clone for Peers<R> {
     fn clone(&self) -> Self {
-        Self { inner: self.inner.clone(), local: self.local.clone() }
+        Self { inner: self.inner.clone(), local: self.local.clone(), logged: self.logged.clone() }
     }
 }
 
@@ -94,18 +109,62 @@ impl<R: Runtime> Peers<R> {
                 keep_alive,
                 slots: Mutex::default(),
                 stream_pool: Pool::default(),
+                pooled: Mutex::default(),
                 addresses: Mutex::default(),
                 established: Mutex::default(),
                 meters: PeerMeters::default(),
+                removed: Stop::default(),
+                withholds_snapshots: AtomicBool::default(),
             }),
             local: None,
+            logged: LoggedGenerations::default(),
         }
     }
 
     /// Makes all calls identify the member `id` and the lineage in `state`.
     pub fn of_member(self, id: u64, state: Arc<State<R>>, observer: Arc<dyn Observer>) -> Self {
-        let local = Local { id, state, observer, violations: KeyedThrottle::default() };
+        let generation = state.generation(id);
+        let local = Local { id, generation, state, observer, violations: KeyedThrottle::default() };
         Self { local: Some(Arc::new(local)), ..self }
+    }
+
+    /// Lets the generations in the log count before they are applied. Must be called before Raft uses the log.
+    pub async fn with_generations_of(self, log_store: &LogStore<R>) -> io::Result<Self> {
+        let applied = self.local.as_ref().map_or(0, |local| local.state.applied_index());
+        Ok(Self { logged: log_store.generations_after(applied).await?, ..self })
+    }
+
+    /// The generation of this member's data directory.
+    pub fn own_generation(&self) -> u64 {
+        self.local.as_ref().map_or(0, |local| local.generation)
+    }
+
+    /// The newest generation of the member `id` that this member knows, committed or not.
+    pub fn generation(&self, id: u64) -> u64 {
+        // An entry is applied before it is purged, so the log is read first.
+        let logged = self.logged.of(id);
+        logged.max(self.local.as_ref().map_or(0, |local| local.state.generation(id)))
+    }
+
+    /// The signal that this member was removed from its cluster.
+    pub fn removed(&self) -> &Stop {
+        &self.inner.removed
+    }
+
+    /// Raises [`Self::removed`] if another member has refused a call for that reason.
+    pub fn note_refusal(&self, status: &Status) {
+        if status.code() == Code::PermissionDenied && status.message() == REMOVED {
+            self.inner.removed.stop();
+        }
+    }
+
+    /// Keeps data that may be wrong from spreading.
+    pub fn withhold_snapshots(&self, withholds: bool) {
+        self.inner.withholds_snapshots.store(withholds, Ordering::Relaxed);
+    }
+
+    pub(super) fn withholds_snapshots(&self) -> bool {
+        self.inner.withholds_snapshots.load(Ordering::Relaxed)
     }
 
     pub(super) fn member_id(&self) -> u64 {
@@ -194,7 +253,7 @@ impl<R: Runtime> Peers<R> {
         node: &MemberNode,
         purpose: Purpose,
     ) -> io::Result<PeerClient<Channel>> {
-        Ok(self.client_on(self.channel(id, node, purpose).await?))
+        Ok(self.client_on(id, self.channel(id, node, purpose).await?))
     }
 
     /// The connection that [`Self::client`] uses.
@@ -231,11 +290,14 @@ impl<R: Runtime> Peers<R> {
         node: &MemberNode,
         accept_timeout: Duration,
     ) -> io::Result<PeerClient<Channel>> {
-        Ok(self.client_on(self.connect(id, node, Some(accept_timeout)).await?))
+        Ok(self.client_on(id, self.connect(id, node, Some(accept_timeout)).await?))
     }
 
-    fn client_on(&self, channel: Channel) -> PeerClient<Channel> {
-        let channel = channel.with_header(self.header());
+    fn client_on(&self, id: u64, channel: Channel) -> PeerClient<Channel> {
+        let generations =
+            CallGenerations { sender: self.own_generation(), recipient: self.generation(id) };
+        let headers = self.header().map(|caller| [caller, generations.header()]);
+        let channel = channel.with_headers(headers.into_iter().flatten());
         PeerClient::with_origin(channel, http::Uri::from_static("http://peer"))
             .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
             .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX)
@@ -246,6 +308,15 @@ impl<R: Runtime> Peers<R> {
         let mut slots = self.inner.slots.lock().expect("no panic happens under the lock");
         slots.remove(&(id, purpose));
         if purpose == Purpose::Control {
+            self.inner.stream_pool.give_up(|member| member == id);
+        }
+    }
+
+    /// Gives up the idle streams to the member `id` if they were opened for an earlier generation.
+    pub(super) fn forget_replaced(&self, id: u64) {
+        let generation = self.generation(id);
+        let mut pooled = self.inner.pooled.lock().expect("no panic happens under the lock");
+        if generation > 0 && pooled.insert(id, generation) != Some(generation) {
             self.inner.stream_pool.give_up(|member| member == id);
         }
     }

@@ -13,6 +13,9 @@ pub const NUMBER_MAX: u64 = 1 << 62;
 /// Why a message is impossible.
 pub type Flaw = &'static str;
 
+/// The one flaw that a correct member's message can have, after an accident with disks.
+pub const OTHER_HISTORY: Flaw = "the leader's log contradicts committed entries";
+
 /// The receiver's state at one moment.
 #[derive(Debug, Clone, Copy)]
 pub struct Receiver {
@@ -26,7 +29,7 @@ fn require(holds: bool, flaw: Flaw) -> Result<(), Flaw> {
 }
 
 /// Whether one log can contain both ids. Terms never decrease along a log.
-fn fit_one_log(one: LogId, other: LogId) -> bool {
+pub fn fit_one_log(one: LogId, other: LogId) -> bool {
     match one.index.cmp(&other.index) {
         Ordering::Less => one.term <= other.term,
         Ordering::Equal => one.term == other.term,
@@ -86,7 +89,7 @@ impl Receiver {
             require(id.index < NUMBER_MAX, "an index is out of range")?;
             require(id.term <= vote.term, "an entry is newer than its leader")?;
             let is_compatible = committed.is_none_or(|committed| fit_one_log(id, committed));
-            require(is_compatible, "the leader's log contradicts committed entries")?;
+            require(is_compatible, OTHER_HISTORY)?;
         }
         let [Some(one), Some(other)] = ids else { return Ok(()) };
         require(fit_one_log(one, other), "the log ids contradict each other")

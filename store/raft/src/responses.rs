@@ -32,6 +32,8 @@ pub(super) struct Responses<R: Runtime> {
     term: u64,
     /// The index that the follower had acknowledged before the requests were sent.
     acknowledged_before: Option<u64>,
+    /// The follower's generation before the requests were sent.
+    generation: u64,
 }
 
 impl<R: Runtime> Responses<R> {
@@ -43,8 +45,9 @@ impl<R: Runtime> Responses<R> {
     ) -> Self {
         let known = acknowledged.lock().get(&follower).copied();
         let acknowledged_before = known.filter(|(then, _)| *then == term).map(|(_, index)| index);
+        let generation = peers.generation(follower);
         let (peers, log, acknowledged) = (peers.clone(), log.clone(), acknowledged.clone());
-        Self { peers, log, acknowledged, follower, term, acknowledged_before }
+        Self { peers, log, acknowledged, follower, term, acknowledged_before, generation }
     }
 
     /// Like [`Self::read`], but first checks that the response fits its request. `covered` describes that request, and
@@ -63,6 +66,10 @@ impl<R: Runtime> Responses<R> {
         &self,
         response: peer::AppendResponse,
     ) -> Result<AppendResult<TypeConfig<R>>, Flaw> {
+        // The process of a replaced directory may still run. Only a new stream names the new generation.
+        if self.peers.generation(self.follower) > self.generation {
+            return Err("the member's data directory was replaced");
+        }
         let last = || self.log.last().map(codec::log_id).map(codec::log_id_to_peer);
         match response.result.ok_or("an append response without a result")? {
             Answer::Matched(matched) => {

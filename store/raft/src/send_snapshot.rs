@@ -32,6 +32,9 @@ impl<R: Runtime> Link<R> {
         let SnapshotData::Local(reader) = snapshot.snapshot else {
             return Err(unreachable::<R>("only a snapshot of the local database is sent"));
         };
+        if self.peers.withholds_snapshots() {
+            return Err(unreachable::<R>("this member's data is disputed"));
+        }
         let header = peer::SnapshotHeader {
             vote: Some(codec::vote_to_peer(&vote)),
             meta: Some(codec::snapshot_meta_to_peer(&snapshot.meta)),

@@ -25,13 +25,21 @@ impl<R: Runtime> Drop for Ticks<'_, R> {
 
 /// Runs until Raft stops.
 pub async fn pace_ticks<R: Runtime>(raft: Raft<R>) {
+    pace_ticks_while(raft, || true).await;
+}
+
+/// Like [`pace_ticks`], but a leader sends heartbeats only while `reaches_quorum` is true. Otherwise its followers would
+/// neither tell their clients that the cluster has no leader, nor vote for another one.
+pub async fn pace_ticks_while<R: Runtime>(raft: Raft<R>, reaches_quorum: impl Fn() -> bool) {
     let heartbeat = Duration::from_millis(raft.config().heartbeat_interval);
     let election_min = Duration::from_millis(raft.config().election_timeout_min);
     let (ticks, mut metrics) = (Ticks(&raft), raft.server_metrics());
     loop {
         if leads(&metrics.borrow_and_update()) {
             ticks.enable(false);
-            let Ok(()) = raft.trigger().heartbeat().await else { return };
+            if reaches_quorum() && raft.trigger().heartbeat().await.is_err() {
+                return;
+            }
             // openraft skips a heartbeat that comes even slightly early.
             R::sleep(heartbeat + heartbeat / 10).await;
             continue;

@@ -1,25 +1,14 @@
-//! Notices that this member's data differs from the majority's.
+//! The CORRUPT alarm, as repairs see it.
 
 use detcd_machine::{Alarm, AlarmKind};
 use detcd_replica::Replica;
-use detcd_replica::corruption::Checker;
 use detcd_runtime::Runtime;
 
-/// Each comparison makes all members read their data, so the pause doubles up to this many election timeouts.
-const PAUSE_MAX: u32 = 64;
-
-/// Returns when a CORRUPT alarm names this member, and the hashes confirm it. Any client can raise an alarm.
+/// Returns when a majority of the voters agrees on other data than this member's.
+#[deprecated(note = "use `Replica::fence`")]
 pub async fn outvoted<R: Runtime>(replica: &Replica<R>) {
-    let (checker, mut pause) = (Checker { replica: replica.clone() }, 1);
-    loop {
-        R::sleep(pause * replica.config().election_timeout()).await;
-        if !replica.alarms().contains(&alarm_for(replica.member_id())) {
-            pause = 1;
-        } else if checker.is_outvoted().await {
-            return;
-        } else {
-            pause = PAUSE_MAX.min(2 * pause);
-        }
+    while !replica.fence().is_some_and(|fence| fence.is_outvoted) {
+        R::sleep(replica.heartbeat()).await;
     }
 }
 

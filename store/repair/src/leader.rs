@@ -3,16 +3,13 @@
 //! The leader calls the member, and never the reverse. So only the owner of the registered peer URL gets the state and
 //! the member's place. With TLS, that owner needs a certificate for the URL's host.
 
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
-
 use detcd_api::peer;
 use detcd_machine::{AlarmCommand, Command, Requester};
 use detcd_raft::peers::Purpose;
-use detcd_raft::{Raft, snapshot_chunks};
-use detcd_replica::corruption::Checker;
+use detcd_raft::{Proposal, Raft, snapshot_chunks};
 use detcd_replica::{Member, Replica};
 use detcd_runtime::Runtime;
+use detcd_state::Generation;
 use detcd_telemetry::throttle::Throttle;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
@@ -29,12 +26,10 @@ const PAUSE_MAX: u32 = 8;
 pub async fn serve_rejoins<R: Runtime>(replica: Replica<R>, raft: Raft<R>) {
     let timeout = replica.config().election_timeout();
     let (mut pause, mut warnings) = (timeout / 2, Throttle::<R>::default());
-    let is_disputed = AtomicBool::new(false);
     loop {
         R::sleep(pause).await;
         let silent = silent_members(&replica, &raft);
-        let results =
-            join_all(silent.iter().map(|member| repair(&replica, member, &is_disputed))).await;
+        let results = join_all(silent.iter().map(|member| repair(&replica, member))).await;
         let failure =
             silent.iter().zip(results).find_map(|(member, it)| Some((member.id, it.err()?)));
         pause = if failure.is_some() { (2 * pause).min(PAUSE_MAX * timeout) } else { timeout / 2 };
@@ -59,11 +54,7 @@ fn silent_members<R: Runtime>(replica: &Replica<R>, raft: &Raft<R>) -> Vec<Membe
 }
 
 /// Does nothing unless the member waits for a repair.
-async fn repair<R: Runtime>(
-    replica: &Replica<R>,
-    member: &Member,
-    is_disputed: &AtomicBool,
-) -> Result<(), String> {
+async fn repair<R: Runtime>(replica: &Replica<R>, member: &Member) -> Result<(), String> {
     let Some(waiting) = condition(replica, member).await.ok().filter(|it| it.token != 0) else {
         return Ok(());
     };
@@ -77,13 +68,11 @@ async fn repair<R: Runtime>(
     if conditions.iter().any(|it| it.as_ref().is_err_and(|it| it.code() == Code::Unimplemented)) {
         return Err("another member runs a release without self-repair".into());
     }
-    // The comparison is slow, so an alarm may also arrive during it.
     check_alarms(replica)?;
-    check_hashes(replica, is_disputed).await?;
-    check_alarms(replica)?;
-    // Any command can be the barrier. This one also lets the cluster write again if the member had diverged.
-    let barrier = Command::Alarm(AlarmCommand::Deactivate(alarm_for(member.id)));
-    replica.propose(Requester::Member, barrier).await.map_err(text)?;
+    raise_generation(replica, member.id).await?;
+    // The cluster may write again if the member had diverged.
+    let disarm = Command::Alarm(AlarmCommand::Deactivate(alarm_for(member.id)));
+    replica.propose(Requester::Member, disarm).await.map_err(text)?;
     let mut client = client(replica, member, Purpose::Snapshot).await.map_err(text)?;
     let mut reader = replica.state().storage().snapshot().await.map_err(text)?;
     reader.build_on(None);
@@ -105,22 +94,17 @@ fn check_alarms<R: Runtime>(replica: &Replica<R>) -> Result<(), String> {
     }
 }
 
-/// A copy of wrong data could outvote the last correct member. So this process remembers a dispute until a majority agrees.
-/// A missing hash is no dispute, because a member with a damaged block may need this repair before it can answer.
-async fn check_hashes<R: Runtime>(
-    replica: &Replica<R>,
-    is_disputed: &AtomicBool,
-) -> Result<(), String> {
-    let (checker, begin) = (Checker { replica: replica.clone() }, R::Instant::now());
-    if let Some(verdict) = checker.is_disputed().await {
-        is_disputed.store(verdict, Relaxed);
-    }
-    if !is_disputed.load(Relaxed) {
-        return Ok(());
-    }
-    // Each comparison makes all members read their data.
-    R::sleep(4 * begin.elapsed()).await;
-    Err("the other members have different data; see `detcdctl endpoint hashkv --cluster`".into())
+/// From this entry on, the member's earlier data directory counts for nothing.
+async fn raise_generation<R: Runtime>(replica: &Replica<R>, member: u64) -> Result<(), String> {
+    let local = replica.leader_ops();
+    let raising = async {
+        let term = local.read_log_id().await?.leader_id.term;
+        let number = replica.peers().generation(member).saturating_add(1);
+        let command = Generation { member, number }.to_command();
+        local.propose_in_term(Proposal::new(&Requester::Member, &command), term).await
+    };
+    let raised = R::timeout(replica.config().request_timeout(), raising).await;
+    raised.map_err(|_| "no quorum has stored the member's generation")?.map(drop).map_err(text)
 }
 
 fn text(error: impl ToString) -> String {

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use detcd_replica::Replica;
 use detcd_runtime::{Disk, Runtime};
 
+use crate::set_aside;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
     /// The member has stopped at damage. If no leader helps, the member tries its own files again.
@@ -71,6 +73,25 @@ impl Marker {
         }
         disk.sync_dir()
     }
+}
+
+/// Like [`request`], for data that no other member has. Returns false if the member must wait for its operator.
+pub(crate) async fn request_for_diverged<R: Runtime>(
+    replica: &Replica<R>,
+    disk: &Arc<dyn Disk>,
+) -> bool {
+    if !crate::is_enabled(&replica.config()) {
+        return false;
+    }
+    let ids = (replica.peers().cluster_id(), replica.member_id());
+    let disk = Arc::clone(disk);
+    let marked = R::blocking(move || {
+        let may_repair = set_aside::has_room_for_diverged(&*disk)?;
+        may_repair.then(|| Marker { stage: Stage::Condemned, ids }.write(&*disk)).transpose()
+    });
+    let marked =
+        marked.await.inspect_err(|error| tracing::warn!(%error, "cannot request a repair"));
+    matches!(marked, Ok(Some(())))
 }
 
 /// Makes the next start wait for a repair, unless the member is alone.

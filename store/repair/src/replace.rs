@@ -31,13 +31,11 @@ impl Rejoin<'_> {
         self.on_disk::<R>(move |disk| set_aside::clear(disk, ids)).await?;
         let position = match self.store_database::<R>(chunks).await {
             Ok(position) => position,
-            Err(error @ CopyError::Storage(storage::Error::Full { .. })) => {
-                tracing::warn!(%error, "the copy needs more space, so no files stay set aside");
-                self.on_disk::<R>(|disk| set_aside::trim(disk, 0)).await?;
-                return Ok(false);
-            }
             Err(
-                error @ (CopyError::Transfer(_) | CopyError::Storage(storage::Error::Snapshot(_))),
+                error @ (CopyError::Transfer(_)
+                | CopyError::Storage(
+                    storage::Error::Snapshot(_) | storage::Error::Full { .. },
+                )),
             ) => {
                 tracing::warn!(%error, "copying the leader's state failed");
                 return Ok(false);

@@ -1,12 +1,17 @@
-//! The gRPC service for repairs, on the peer address.
+//! The gRPC services for repairs and comparisons, on the peer address.
 
 use std::marker::PhantomData;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use detcd_api::peer;
+use detcd_api::peer::comparison_client::ComparisonClient;
+use detcd_api::peer::comparison_server::{self, Comparison as Reports};
 use detcd_api::peer::repair_client::RepairClient;
 use detcd_api::peer::repair_server::{Repair, SERVICE_NAME};
+use detcd_api::peer::report_reply::Phase;
 use detcd_config::Config;
+use detcd_membership::bootstrap::STARTING;
 use detcd_raft::peers::PEER_MESSAGE_BYTES_MAX;
 use detcd_replica::peer::Served;
 use detcd_runtime::Runtime;
@@ -18,6 +23,7 @@ use futures_util::stream::{self, BoxStream};
 use tokio::sync::{mpsc, oneshot};
 use tonic::{Request, Response, Status, Streaming};
 
+use crate::comparison::Comparison;
 use crate::divergence::is_in_doubt;
 use crate::rows::{self, OtherMembers};
 
@@ -38,12 +44,25 @@ pub struct RepairService<R: Runtime> {
     member: Arc<OnceLock<Served<R>>>,
     storage: Arc<OnceLock<Storage<R>>>,
     waiting: Arc<OnceLock<(peer::ConditionReply, mpsc::Sender<Offer>)>>,
+    comparison: Arc<OnceLock<Arc<Comparison<R>>>>,
+    is_founding: Arc<AtomicBool>,
 }
 
 impl<R: Runtime> RepairService<R> {
     /// `ids` is `(cluster_id, member_id)`.
     pub fn new(ids: (u64, u64), member: Arc<OnceLock<Served<R>>>) -> Self {
-        Self { ids, member, storage: Arc::default(), waiting: Arc::default() }
+        let (storage, waiting, comparison, is_founding) = Default::default();
+        Self { ids, member, storage, waiting, comparison, is_founding }
+    }
+
+    /// Makes the member report that it has no data while `is_founding` is true and it has not started.
+    #[must_use]
+    pub fn of_founder(self, is_founding: Arc<AtomicBool>) -> Self {
+        Self { is_founding, ..self }
+    }
+
+    pub fn report_from(&self, comparison: Arc<Comparison<R>>) {
+        self.comparison.get_or_init(|| comparison);
     }
 
     /// Lets `storage` fetch rows from the other members, and supply rows to them.
@@ -60,6 +79,11 @@ impl<R: Runtime> RepairService<R> {
 
     /// Serves this service, and passes all other requests to `others`.
     pub fn beside(self, others: Handler) -> Handler {
+        let reports = methods!(self.clone(), {
+            unary "Report" => report,
+        });
+        let reports = Handler::from_fn(move |request| reports.answer(request, LIMITS));
+        let others = others.with_service(comparison_server::SERVICE_NAME, reports.only_calls());
         let methods = methods!(self, {
             unary "Condition" => condition,
             client_streaming "Rejoin" => rejoin,
@@ -92,6 +116,29 @@ impl<R: Runtime> RepairService<R> {
 pub(crate) fn client_on(channel: Channel) -> RepairClient<Channel> {
     RepairClient::with_origin(channel, http::Uri::from_static("http://peer"))
         .max_decoding_message_size(LIMITS.response)
+}
+
+pub(crate) fn comparison_client_on(channel: Channel) -> ComparisonClient<Channel> {
+    ComparisonClient::with_origin(channel, http::Uri::from_static("http://peer"))
+}
+
+#[tonic::async_trait]
+impl<R: Runtime> Reports for RepairService<R> {
+    async fn report(
+        &self,
+        request: Request<peer::ReportRequest>,
+    ) -> Result<Response<peer::ReportReply>, Status> {
+        let request = request.into_inner();
+        self.check_recipient((request.cluster_id, request.recipient))?;
+        let phase = match (self.comparison.get(), self.waiting.get()) {
+            (Some(comparison), _) => return comparison.report(request).await.map(Response::new),
+            (_, Some((condition, _))) if condition.has_files => Phase::UnusableData,
+            (_, Some(_)) => Phase::NoData,
+            _ if self.is_founding.load(Ordering::Relaxed) => Phase::NoData,
+            _ => return Err(Status::unavailable(STARTING)),
+        };
+        Ok(Response::new(peer::ReportReply { phase: phase.into(), ..Default::default() }))
+    }
 }
 
 #[tonic::async_trait]
@@ -129,7 +176,7 @@ impl<R: Runtime> Repair for RepairService<R> {
         let request = request.into_inner();
         self.check_recipient((request.cluster_id, request.recipient))?;
         match (self.storage.get(), self.member.get()) {
-            (None, None) => Err(Status::unavailable("the member is starting")),
+            (None, None) => Err(Status::unavailable(STARTING)),
             (Some(storage), member) if member.is_none_or(|it| !is_in_doubt(&it.replica)) => {
                 rows::supply(storage, request).await.map(Response::new)
             }

@@ -26,6 +26,7 @@ use tonic::{Response, Status};
 
 use crate::forward_stream::{ForwardStream, suits_stream};
 use crate::leader_tracker::LeaderTracker;
+use crate::read_proof::ReadProof;
 
 /// The pause before a stream to the same leader is opened again.
 const REOPEN_PAUSE: Duration = Duration::from_secs(1);
@@ -34,7 +35,9 @@ const REOPEN_PAUSE: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ReadIndex {
     pub(crate) index: u64,
+    /// 0 from the first release.
     pub(crate) term: u64,
+    pub(crate) proof: Option<ReadProof>,
 }
 
 pub(crate) struct Forwarder<R: Runtime> {
@@ -154,9 +157,13 @@ impl<R: Runtime> Forwarder<R> {
                 sender: self.leadership.member_id,
                 vote: Some(codec::vote_to_peer(&vote)),
             };
-            let reply = received(client.read_index(request).await)?;
+            let reply = client.read_index(request).await;
+            let proof = reply.as_ref().ok().and_then(|it| ReadProof::read(it.metadata()));
+            let reply = received(reply)?;
             match reply.result.ok_or(LeaderError::LeadershipLost)? {
-                read_index_reply::Result::Index(index) => Ok(ReadIndex { index, term: reply.term }),
+                read_index_reply::Result::Index(index) => {
+                    Ok(ReadIndex { index, term: reply.term, proof })
+                }
                 read_index_reply::Result::Error(error) => Err(codec::error_from_peer(error)),
             }
         };

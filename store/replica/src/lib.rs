@@ -8,7 +8,9 @@ mod applied_membership;
 mod authorization;
 pub mod compactor;
 pub mod corruption;
+pub mod evidence;
 mod failover;
+mod fence;
 mod forward_stream;
 mod forwarder;
 mod kv;
@@ -25,6 +27,7 @@ pub mod peer;
 mod probes;
 mod proposals;
 mod quota;
+mod read_proof;
 mod reads;
 mod settings;
 mod versions;
@@ -40,6 +43,7 @@ use detcd_budget::Budget;
 use detcd_config::Config;
 use detcd_lease::Lessor;
 use detcd_membership::reconfigure::Reconfigurer;
+use detcd_raft::leader_ops::LeaderOps;
 use detcd_raft::observer::Observer;
 use detcd_raft::peers::Peers;
 use detcd_raft::{LeaderContact, PeerMeters, Raft};
@@ -50,8 +54,9 @@ use openraft_rt::WatchReceiver;
 use tokio::sync::Semaphore;
 
 use self::applied_membership::AppliedMembership;
-use self::corruption::Quarantine;
+use self::evidence::Evidence;
 use self::failover::Failover;
+use self::fence::Fencing;
 use self::forwarder::Forwarder;
 use self::leader_tracker::LeaderTracker;
 use self::leaderless::Leaderless;
@@ -65,6 +70,7 @@ pub use detcd_raft::Unavailable;
 pub use detcd_state::{Answer, RangeAnswer};
 
 pub use self::authorization::InvalidToken;
+pub use self::fence::{Exclusion, Fence};
 pub use self::kv::RangeError;
 pub use self::member_progress::{MemberProgress, cluster_progress};
 pub use self::membership::{Member, MembershipError};
@@ -94,7 +100,7 @@ struct Inner<R: Runtime> {
     /// Limits how many snapshot files are sent at the same time.
     snapshots: Arc<Semaphore>,
     budget: Budget,
-    quarantine: Quarantine,
+    fencing: Fencing,
 }
 
 impl<R: Runtime> Clone for Replica<R> {
@@ -158,7 +164,7 @@ impl<R: Runtime> Replica<R> {
         let forwarder = Arc::new(Forwarder::new(leadership.clone(), peers.clone()));
         let inner = Inner {
             budget,
-            quarantine: Quarantine::default(),
+            fencing: Fencing::default(),
             proposals: Proposals {
                 leadership: leadership.clone(),
                 local: local.clone(),
@@ -173,9 +179,10 @@ impl<R: Runtime> Replica<R> {
                 state: state.clone(),
                 meter,
                 readers: Arc::default(),
+                evidence: Evidence::default(),
             }),
             failover: Arc::new(Failover { leadership: leadership.clone(), peers: peers.clone() }),
-            prober: Arc::new(Prober { leadership: leadership.clone(), peers: peers.clone() }),
+            prober: Arc::new(Prober::new(leadership.clone(), peers.clone())),
             leadership,
             forwarder,
             lessor,
@@ -189,6 +196,15 @@ impl<R: Runtime> Replica<R> {
             snapshots: Arc::new(Semaphore::new(maintenance::STREAMS_MAX)),
         };
         Self { inner: Arc::new(inner) }
+    }
+
+    pub fn evidence(&self) -> &Evidence {
+        &self.inner.reads.evidence
+    }
+
+    /// Whether this leader has recently heard from a quorum, inside or outside of Raft.
+    pub fn reaches_quorum(&self) -> bool {
+        self.present_leader().is_some() || self.inner.prober.reaches_quorum()
     }
 
     pub fn budget(&self) -> &Budget {
@@ -224,6 +240,10 @@ impl<R: Runtime> Replica<R> {
 
     pub fn config(&self) -> Arc<Config> {
         self.settings().current()
+    }
+
+    pub fn leader_ops(&self) -> &LeaderOps<R> {
+        self.inner.lessor.local()
     }
 
     pub fn reconfigurer(&self) -> &Reconfigurer<R> {

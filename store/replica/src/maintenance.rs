@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use detcd_machine::Alarm;
+use detcd_machine::{Alarm, AlarmKind};
 use detcd_runtime::Runtime;
 use detcd_state::HashAnswer;
 use detcd_storage as storage;
@@ -18,7 +18,7 @@ impl<R: Runtime> Replica<R> {
         Ok(self.inner.state.hash_at(revision).await?)
     }
 
-    /// A hash of the commands that were applied since the member was founded, restored or taken over.
+    /// A hash of the commands that were applied since the last check.
     pub fn hash(&self) -> u32 {
         let digest = self.inner.state.with_machine(|machine| machine.digest());
         crc32c::crc32c(&digest.to_be_bytes())
@@ -29,9 +29,12 @@ impl<R: Runtime> Replica<R> {
         self.inner.state.storage().defragment().await
     }
 
-    /// The active alarms known to this member.
+    /// The active alarms known to this member. A fenced member has its own CORRUPT alarm even without a quorum.
     pub fn alarms(&self) -> Vec<Alarm> {
-        self.inner.state.with_machine(|machine| machine.alarms().collect())
+        let mut alarms: Vec<_> = self.inner.state.with_machine(|it| it.alarms().collect());
+        let own = Alarm { kind: AlarmKind::Corrupt, member: self.member_id() };
+        alarms.extend((self.is_fenced() && !alarms.contains(&own)).then_some(own));
+        alarms
     }
 
     /// Prepares a file with the current local state. Fails while too many files are being sent.

@@ -2,9 +2,11 @@
 //! from no leader calls all others.
 //!
 //! A founder that has lost its disk relies on such a call to learn that its cluster exists.
-//! Elections are too rare for that, and learners start none.
+//! Elections are too rare for that, and learners start none. The answers also tell a removed member of its removal, and
+//! a leader without a quorum when its heartbeats are of use again.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use detcd_api::peer;
@@ -17,16 +19,48 @@ use tonic::{Response, Status};
 use crate::leader_tracker::LeaderTracker;
 
 pub(crate) struct Prober<R: Runtime> {
-    pub(crate) leadership: Arc<LeaderTracker<R>>,
-    pub(crate) peers: Peers<R>,
+    leadership: Arc<LeaderTracker<R>>,
+    peers: Peers<R>,
+    /// When each member last accepted a call.
+    accepted: Mutex<BTreeMap<u64, R::Instant>>,
 }
 
 impl<R: Runtime> Prober<R> {
+    pub(crate) fn new(leadership: Arc<LeaderTracker<R>>, peers: Peers<R>) -> Self {
+        Self { leadership, peers, accepted: Mutex::default() }
+    }
+
+    fn accepted(&self) -> MutexGuard<'_, BTreeMap<u64, R::Instant>> {
+        self.accepted.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether a quorum has recently answered this leader's heartbeats or probes.
+    pub(crate) fn reaches_quorum(&self) -> bool {
+        let patience = 2 * self.leadership.config().election_timeout();
+        let metrics = self.leadership.raft.metrics();
+        let (metrics, accepted) = (metrics.borrow_watched(), self.accepted());
+        let is_reached = |id: &&u64| {
+            let heartbeat = metrics.heartbeat.as_ref().and_then(|all| *all.get(id)?);
+            let last = accepted.get(id).copied().max(heartbeat.map(|at| *at));
+            **id == metrics.id || last.is_some_and(|at| at.elapsed() < patience)
+        };
+        let sets = metrics.membership_config.membership().get_joint_config();
+        sets.iter().all(|voters| 2 * voters.iter().filter(is_reached).count() > voters.len())
+    }
+
+    fn note<T>(&self, id: u64, answer: &Result<T, Status>) {
+        match answer {
+            Ok(_) => _ = self.accepted().insert(id, R::Instant::now()),
+            Err(status) => self.peers.note_refusal(status),
+        }
+    }
+
     /// Runs until the member stops.
     pub(crate) async fn run(&self) {
         let mut metrics = self.leadership.raft.server_metrics();
         loop {
             let stored = metrics.borrow_and_update().membership_config.clone();
+            self.accepted().retain(|id, _| stored.membership().get_node(id).is_some());
             let others =
                 stored.nodes().map(|(id, _)| *id).filter(|id| *id != self.leadership.member_id);
             let probing = async {
@@ -86,9 +120,9 @@ impl<R: Runtime> Prober<R> {
         while let Some(node) = self.leadership.node(id) {
             let next = R::Instant::now() + heartbeat;
             if let Ok(mut client) = self.peers.new_client(id, &node, heartbeat).await {
-                // A refusal counts as an answer. A founder that has founded a second cluster refuses the call and
-                // stops, and must be called again after its restart.
-                let _ = client.progress(request).await;
+                // A refusal counts as an answer. A founder that has founded a second cluster refuses the call,
+                // and must be called again after its restart.
+                self.note(id, &client.progress(request).await);
                 return;
             }
             R::sleep_until(next).await;
@@ -104,6 +138,6 @@ impl<R: Runtime> Prober<R> {
         let mut client =
             self.peers.client(id, &self.leadership.node(id)?, Purpose::Control).await.ok()?;
         let request = peer::ProgressRequest { cluster_id: self.peers.cluster_id(), recipient: id };
-        Some(client.progress(request).await)
+        Some(client.progress(request).await).inspect(|answer| self.note(id, answer))
     }
 }

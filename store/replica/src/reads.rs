@@ -1,5 +1,6 @@
 //! Obtains the read index that makes a local read linearizable.
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 
 use detcd_raft::Unavailable;
@@ -10,6 +11,7 @@ use detcd_runtime::Runtime;
 use detcd_state::State;
 use openraft_rt::Instant;
 
+use crate::evidence::Evidence;
 use crate::forwarder::{Forwarder, ReadIndex};
 use crate::leader_tracker::{Idempotent, Leader, LeaderTracker};
 use crate::meter::{ReplicaMeter, SLOW_READ_INDEX};
@@ -21,21 +23,28 @@ pub(crate) struct Reads<R: Runtime> {
     pub(crate) state: Arc<State<R>>,
     pub(crate) meter: ReplicaMeter,
     /// Readers on a follower that wait for the leader's read index.
-    pub(crate) readers: Arc<Readers<Result<u64, LeaderError>>>,
+    pub(crate) readers: Arc<Readers<Result<ReadIndex, LeaderError>>>,
+    pub(crate) evidence: Evidence,
 }
 
 impl<R: Runtime> Reads<R> {
     pub(crate) async fn barrier(&self) -> Result<(), Unavailable> {
         self.leadership
             .bounded(async {
-                let index = self.read_index().await?;
-                self.state.applied(index).await;
-                Ok(())
+                loop {
+                    let ReadIndex { index, proof, .. } = self.read_index().await?;
+                    self.state.applied(index).await;
+                    if !proof.is_some_and(|proof| proof.contradicts(&self.state)) {
+                        return Ok(());
+                    }
+                    self.evidence.suspect();
+                    Box::pin(R::sleep(self.leadership.heartbeat())).await;
+                }
             })
             .await
     }
 
-    async fn read_index(&self) -> Result<u64, Unavailable> {
+    async fn read_index(&self) -> Result<ReadIndex, Unavailable> {
         let begin = R::Instant::now();
         let asked = self.ask_for_read_index().await;
         let meter = &self.meter;
@@ -48,11 +57,16 @@ impl<R: Runtime> Reads<R> {
         asked
     }
 
-    async fn ask_for_read_index(&self) -> Result<u64, Unavailable> {
+    async fn ask_for_read_index(&self) -> Result<ReadIndex, Unavailable> {
         self.leadership
             .ask_leader(Idempotent::Yes, |leader| async move {
                 if leader == Leader::This {
-                    return self.local.read_index().await;
+                    let read = self.local.read_log_id().await?;
+                    return Ok(ReadIndex {
+                        index: read.index,
+                        term: read.leader_id.term,
+                        proof: None,
+                    });
                 }
                 self.readers.join().await.unwrap_or_else(|unserved| Err(unserved.into()))
             })
@@ -72,16 +86,28 @@ impl<R: Runtime> Reads<R> {
                 let round = self.readers.next_round().await;
                 observer.observe(Observation::ReadAsked);
                 let read = self.read_index_of_leader().await;
-                if let Ok(ReadIndex { index, term }) = read {
+                if let Ok(ReadIndex { index, term, .. }) = read {
                     observer.observe(Observation::ReadAnswered { index, term });
                 }
-                round.answer(&read.map(|read| read.index));
+                round.answer(&read);
             }
         }
     }
 
     async fn read_index_of_leader(&self) -> Result<ReadIndex, LeaderError> {
         let leader = self.leadership.remote_leader().ok_or(LeaderError::NotLeader)?;
-        self.forwarder.read_index(leader).await
+        let applied = self.state.with_last_applied(|_, last_applied| last_applied.position);
+        let read = self.forwarder.read_index(leader).await?;
+        // The read index covers every entry that was committed before the request, unless the leader has lost some.
+        let fits = match applied.index.cmp(&read.index) {
+            Ordering::Less => read.term == 0 || applied.term <= read.term,
+            Ordering::Equal => read.term == 0 || applied.term == read.term,
+            Ordering::Greater => false,
+        };
+        if !fits {
+            self.evidence.suspect();
+            return Err(LeaderError::NotLeader);
+        }
+        Ok(read)
     }
 }

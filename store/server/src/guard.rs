@@ -6,10 +6,11 @@ use detcd_auth as auth;
 use detcd_replica::Replica;
 use detcd_runtime::Runtime;
 use detcd_transport::{CertificateUser, MessageLimits, Methods};
+use futures_util::FutureExt;
 use tonic::Status;
 use tonic::body::Body;
 
-use super::{error_texts, gzip, identity};
+use super::{error_texts, fence, gzip, identity};
 
 /// Methods that a learner serves. `Range` must also be serializable, which `KvService` checks.
 const FOR_LEARNERS: [&str; 3] = [
@@ -30,6 +31,9 @@ pub(super) async fn guard<R: Runtime>(
     auth::certify(request.headers_mut(), user.as_ref().map(|CertificateUser(user)| &**user));
     let uri = request.uri().clone();
     let (path, headers) = (uri.path(), request.headers());
+    if let Some(refusal) = fence::refuse(replica, path) {
+        return refusal;
+    }
     let has_leader = || replica.present_leader().is_some();
     let admitted = match admit(path, headers, || replica.is_learner(), has_leader) {
         Ok(()) => identity::admit(replica, path, headers).await,
@@ -42,7 +46,11 @@ pub(super) async fn guard<R: Runtime>(
         request: replica.config().message_bytes_max(),
         response: MESSAGE_BYTES_MAX,
     };
-    let Ok(response) = service.answer(gzip::answered_alike(request), limits).await;
+    let answering = service.answer(gzip::answered_alike(request), limits).map(|Ok(it)| it);
+    let response = match fence::may_last(path) {
+        true => Box::pin(fence::until_fenced(replica, answering)).await,
+        false => answering.await,
+    };
     error_texts::like_grpc(response, path)
 }
 

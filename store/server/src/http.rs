@@ -70,6 +70,8 @@ async fn health<R: Runtime>(
         .find(|kind| !query(&uri).any(|pair| pair == ("exclude", *kind)));
     let reason = if let Some(kind) = alarm {
         Some(format!("ALARM {kind}"))
+    } else if replica.is_fenced() {
+        super::fence::reason(&replica)
     } else if !serializable && replica.present_leader().is_none() {
         Some("RAFT NO LEADER".to_owned())
     } else {

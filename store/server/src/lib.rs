@@ -18,6 +18,7 @@ mod debug_vars;
 mod duplicate_keys;
 mod error_mapping;
 mod error_texts;
+mod fence;
 mod gateway;
 mod grpc_health;
 mod guard;

@@ -51,7 +51,9 @@ impl<R: Runtime> MaintenanceService<R> {
     /// Executes an alarm request, and returns the alarms that the request lists, raises or clears.
     async fn alarms(&self, by: Requester, request: &AlarmRequest) -> Result<Vec<Alarm>, Error> {
         if request.action() == AlarmAction::Get {
-            self.replica.read_barrier().await.map_err(error_mapping::unavailable)?;
+            if !self.replica.is_fenced() {
+                self.replica.read_barrier().await.map_err(error_mapping::unavailable)?;
+            }
             let kind = convert::kind_of(request.alarm);
             let mut alarms = self.replica.alarms();
             alarms.retain(|alarm| kind.is_none_or(|kind| kind == alarm.kind));
@@ -92,6 +94,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
             _ => Vec::new(),
         };
         errors.extend(self.replica.alarms().into_iter().map(in_words));
+        errors.extend(super::fence::reason(&self.replica));
         Ok(Response::new(StatusResponse {
             header: header::now(&self.replica),
             version: version::ETCD_COMPATIBLE_VERSION.to_owned(),

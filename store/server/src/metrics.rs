@@ -78,6 +78,8 @@ fn cluster<R: Runtime>(page: &Page, replica: &Replica<R>, status: &MemberStatus)
     page.gauge("etcd_server_has_leader", "Whether the member knows a leader.", has_leader);
     let is_leader = i64::from(status.leader == id);
     page.gauge("etcd_server_is_leader", "Whether the member is the leader.", is_leader);
+    let help = "Whether the member serves no clients, because its data is disputed.";
+    page.gauge("detcd_fenced", help, replica.is_fenced().into());
     let is_learner = i64::from(status.is_learner);
     page.gauge("etcd_server_is_learner", "Whether the member is a learner.", is_learner);
     page.counter(

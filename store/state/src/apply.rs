@@ -7,7 +7,7 @@ use detcd_runtime::Runtime;
 use detcd_storage::{Error, LastApplied};
 use detcd_wal::Position;
 
-use super::{Advanced, MembershipStep, State, Step};
+use super::{Advanced, Core, Fingerprints, MembershipStep, State, Step};
 
 /// The stored key versions (rows) that a command reads. They are fetched before the command is applied, because the
 /// state machine does no I/O.
@@ -77,6 +77,12 @@ impl<R: Runtime> State<R> {
         core.last_applied.position = position;
         self.storage.stage(core.last_applied.clone(), std::mem::take(&mut applied.changes));
         let digest = core.machine.digest();
+        if let (Some(id), Ok(_)) = (command.as_check(), &applied.outcome) {
+            let Core { machine, fingerprints, .. } = &mut *core;
+            fingerprints.begin_check(id, position.index, machine);
+            self.check_begun.notify_one();
+        }
+        core.fingerprints.applied(digest);
         let compacting = core.machine.compaction_pending();
         drop(core);
         publish(&applied);
@@ -98,6 +104,7 @@ impl<R: Runtime> State<R> {
         }
         self.storage.stage(core.last_applied.clone(), changes);
         let (revision, digest) = (core.machine.revision(), core.machine.digest());
+        core.fingerprints.applied(digest);
         drop(core);
         self.applied.raise(position.index);
         Advanced { position, revision, digest, applied: None }
@@ -126,6 +133,7 @@ impl<R: Runtime> State<R> {
             // The snapshot may bring back rows that this member had already removed.
             self.compacted.lower(-1);
         }
+        core.fingerprints = Fingerprints::of(&machine);
         core.machine = machine;
         core.last_applied = last_applied;
         drop(core);

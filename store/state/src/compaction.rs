@@ -89,7 +89,7 @@ impl<R: Runtime> State<R> {
     /// Compacts the next chunk of the index. `None` if no work is left or the compaction must wait.
     fn compact_index(&self, epoch: u64) -> Option<Vec<Change>> {
         let mut core = self.write_core();
-        let pinned = self.oldest_pin();
+        let pinned = self.oldest_pin().into_iter().chain(core.fingerprints.pinned()).min();
         // A hash is owed if another compaction was applied since `settle_hashes` ran. That hash needs the old rows.
         let must_wait = core.machine.hash_owed().is_some()
             || pinned.is_some_and(|pinned| core.machine.compaction_blocked(pinned));

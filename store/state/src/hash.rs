@@ -81,7 +81,11 @@ impl<R: Runtime> State<R> {
     }
 
     /// Computes the hash of a span of revisions. `None` if a snapshot replaced the state during the computation.
-    async fn hash_span(&self, span: HashSpan, epoch: u64) -> Result<Option<u32>, storage::Error> {
+    pub(super) async fn hash_span(
+        &self,
+        span: HashSpan,
+        epoch: u64,
+    ) -> Result<Option<u32>, storage::Error> {
         if span.revision < 0 {
             return Ok(Some(RowHasher::new(span.compact_revision, Vec::new()).finish()));
         }

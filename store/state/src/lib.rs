@@ -10,6 +10,8 @@
 mod apply;
 mod compaction;
 mod deferred;
+mod fingerprints;
+mod generation;
 mod hash;
 mod history;
 mod key_values;
@@ -33,9 +35,12 @@ use detcd_storage::{self as storage, LastApplied, Storage};
 use detcd_wal::Position;
 use tokio::sync::Notify;
 
+use self::fingerprints::Fingerprints;
 use self::watermark::Watermark;
 
 pub use self::deferred::Deferred;
+pub use self::fingerprints::CheckProgress;
+pub use self::generation::Generation;
 pub use self::hash::HashAnswer;
 pub use self::history::StateHistory;
 pub use self::key_values::KeyValues;
@@ -53,6 +58,8 @@ pub struct State<R: Runtime> {
     core: RwLock<Core>,
     /// A copy from `core`. Heartbeats need it, and must not wait while a large command holds that lock.
     cluster_history: Mutex<Arc<ClusterHistory>>,
+    /// Likewise a copy from `core`, by member id.
+    generations: Mutex<BTreeMap<u64, u64>>,
     storage: Storage<R>,
     /// Revisions that readers are using, with the number of readers. Compaction keeps the rows of these revisions.
     pins: Mutex<BTreeMap<i64, usize>>,
@@ -60,6 +67,7 @@ pub struct State<R: Runtime> {
     /// Compaction has removed the superseded rows up to this revision.
     compacted: Watermark<i64>,
     compaction: Arc<Notify>,
+    check_begun: Notify,
     meter: StateMeter,
 }
 
@@ -68,6 +76,7 @@ struct Core {
     machine: Machine,
     /// The last applied entry and the membership. Every database commit stores them together with the changed data.
     last_applied: LastApplied,
+    fingerprints: Fingerprints,
     /// Incremented when a snapshot begins to replace the state. A read that sees the value change starts over.
     epoch: u64,
     /// `true` while a snapshot is being installed. `machine` and the storage may then contain different states.
@@ -84,9 +93,18 @@ impl<R: Runtime> State<R> {
     fn new(storage: Storage<R>, machine: Machine) -> Arc<Self> {
         let last_applied = storage.durable().unwrap_or_default();
         let applied = Watermark::new(last_applied.position.index);
+        let fingerprints = Fingerprints::of(&machine);
         Arc::new(Self {
+            generations: Mutex::new(Generation::all(&machine)),
+            check_begun: Notify::new(),
             cluster_history: Mutex::new(Arc::new(ClusterHistory::of(&machine))),
-            core: RwLock::new(Core { machine, last_applied, epoch: 0, replacing: false }),
+            core: RwLock::new(Core {
+                machine,
+                last_applied,
+                fingerprints,
+                epoch: 0,
+                replacing: false,
+            }),
             storage,
             pins: Mutex::default(),
             applied,
@@ -147,7 +165,15 @@ impl<R: Runtime> State<R> {
         self.cluster_history.lock().expect("no panic happens while the lock is held").clone()
     }
 
+    /// The generation of the member's data directory, according to the applied entries.
+    pub fn generation(&self, member: u64) -> u64 {
+        let generations = self.generations.lock().expect("no panic happens while the lock is held");
+        generations.get(&member).copied().unwrap_or(0)
+    }
+
     fn copy_cluster_history(&self, machine: &Machine) {
+        *self.generations.lock().expect("no panic happens while the lock is held") =
+            Generation::all(machine);
         let history = Arc::new(ClusterHistory::of(machine));
         *self.cluster_history.lock().expect("no panic happens while the lock is held") = history;
     }

@@ -67,6 +67,11 @@ impl Lineage {
         self.0.first().is_some_and(|source| *source != EMPTY_SOURCE)
     }
 
+    /// Whether an operator has made this cluster by a restore or a forced recovery, and so has chosen its history.
+    pub fn is_deliberate(&self) -> bool {
+        self.began_with_data() || self.was_forced()
+    }
+
     /// Whether one lineage continues the other, or both are equal.
     pub fn is_related(&self, other: &Self) -> bool {
         self.0.iter().zip(&other.0).all(|(mine, theirs)| mine == theirs)

@@ -235,6 +235,12 @@ impl<R: Runtime> Storage<R> {
         self.shared.bases.offer(&self.shared.database().ok()?.history())
     }
 
+    /// Whether the last snapshot failed because its sender has other rows, which no compaction up to `compacted`
+    /// explains. If so, the next snapshot is compared again. Otherwise it comes whole, and replaces the rows unseen.
+    pub fn take_contradiction(&self, compacted: i64) -> bool {
+        self.shared.bases.take_contradiction(compacted)
+    }
+
     /// Starts to receive a snapshot, which replaces the state when it is complete.
     pub async fn install(&self) -> Result<SnapshotWriter<R>, Error> {
         SnapshotWriter::begin(Arc::clone(&self.shared))

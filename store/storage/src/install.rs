@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use detcd_machine::{MetaKey, Restorer};
 use detcd_runtime::Runtime;
 use openraft_rt::Instant;
 
@@ -76,6 +77,14 @@ impl<R: Runtime> SnapshotWriter<R> {
             Progress::Complete(received) => received.view.last_applied.as_ref(),
             Progress::Receiving(_) | Progress::Interrupted => None,
         }
+    }
+
+    /// The snapshot's revision; `None` until the snapshot is [complete](Self::complete), or if it is undecodable.
+    pub fn revision(&self) -> Option<i64> {
+        let Progress::Complete(received) = &self.progress else { return None };
+        let stored = received.view.meta.get(&MetaKey::Revision);
+        let restorer = Restorer::new(stored.map(|value| (MetaKey::Revision, value))).ok()?;
+        Some(restorer.finish().ok()?.revision())
     }
 
     /// The earlier name of [`last_applied`](Self::last_applied).

@@ -22,6 +22,13 @@ pub(super) struct KeptRows {
     revisions: Vec<Revision>,
 }
 
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Mismatch {
+    Content,
+    /// The first listed row that the receiver lacks.
+    Missing(Revision),
+}
+
 #[derive(Default)]
 struct Hasher {
     crc: u32,
@@ -56,8 +63,13 @@ impl KeptRows {
         Ok(Self { base, last: last.unwrap_or(base), crc: hasher.crc, revisions })
     }
 
-    /// Removes the receiver's other rows from `from` on. Blocks the thread.
-    pub(super) fn apply(&self, history: &mut History, from: Revision) -> Result<(), Error> {
+    /// Removes the receiver's other rows from `from` on. If the rows differ, calls `differ` and fails. Blocks the thread.
+    pub(super) fn apply(
+        &self,
+        history: &mut History,
+        from: Revision,
+        differ: impl FnOnce(Mismatch),
+    ) -> Result<(), Error> {
         let (mut hasher, mut others) = (Hasher::default(), Vec::new());
         let mut listed = self.revisions.iter().peekable();
         history.rows(from, |revision, row| {
@@ -70,7 +82,9 @@ impl KeptRows {
             }
             ControlFlow::Continue(())
         })?;
-        if listed.next().is_some() || hasher.crc != self.crc {
+        let missing = listed.next();
+        if missing.is_some() || hasher.crc != self.crc {
+            differ(missing.map_or(Mismatch::Content, |revision| Mismatch::Missing(*revision)));
             return Err(SnapshotError::Checksum { found: self.crc, expected: hasher.crc }.into());
         }
         history.remove(&others)

@@ -7,7 +7,7 @@ use detcd_machine::{MetaKey, Revision, RowRef};
 use super::database::Database;
 use super::error::{Error, SnapshotError};
 use super::history::{Appender, Block, History, after};
-use super::kept_rows::KeptRows;
+use super::kept_rows::{KeptRows, Mismatch};
 use super::last_applied::LastApplied;
 use super::snapshot_format::{self, Decoder, Frame};
 use super::view::{Meta, View};
@@ -21,6 +21,7 @@ struct Reusable {
     interrupted: Option<Appender>,
     /// Whether the member's own rows have differed from those of a sender.
     is_state_unfit: bool,
+    mismatch: Option<Mismatch>,
 }
 
 impl Bases {
@@ -28,6 +29,18 @@ impl Bases {
         let reusable = self.lock();
         let interrupted = reusable.interrupted.as_ref().and_then(Appender::last);
         interrupted.max(state.last().filter(|_| !reusable.is_state_unfit))
+    }
+
+    pub(super) fn take_contradiction(&self, compacted: i64) -> bool {
+        let mut reusable = self.lock();
+        let is_contradicted = match reusable.mismatch.take() {
+            Some(Mismatch::Content) => true,
+            // The sender may not have removed the rows of that compaction yet.
+            Some(Mismatch::Missing(revision)) => revision.main > compacted,
+            None => false,
+        };
+        reusable.is_state_unfit &= !is_contradicted;
+        is_contradicted
     }
 
     pub(super) fn clear(&self) {
@@ -49,12 +62,22 @@ pub(super) struct Reception {
     rows: Option<Appender>,
     /// The base, and the first revision that no list of kept rows has covered yet.
     kept: Option<(Revision, Revision)>,
+    /// Whether the kept rows are those of the member's state, and not those of an interrupted transfer.
+    keeps_state: bool,
 }
 
 impl Reception {
     pub(super) fn new(bases: Bases, cluster_id: u64) -> Self {
-        let (last_applied, meta, rows, kept) = Default::default();
-        Self { bases, decoder: Decoder::new(cluster_id), last_applied, meta, rows, kept }
+        let (last_applied, meta, rows, kept, keeps_state) = Default::default();
+        Self {
+            bases,
+            decoder: Decoder::new(cluster_id),
+            last_applied,
+            meta,
+            rows,
+            kept,
+            keeps_state,
+        }
     }
 
     pub(super) fn write(&mut self, database: &Database, chunk: &[u8]) -> Result<(), Error> {
@@ -100,12 +123,13 @@ impl Reception {
     }
 
     /// `None` if the member has received or committed more rows since its offer. Its next offer includes them.
-    fn rows_up_to(&self, database: &Database, base: Revision) -> Option<Appender> {
+    fn rows_up_to(&mut self, database: &Database, base: Revision) -> Option<Appender> {
         let interrupted = &mut self.bases.lock().interrupted;
         if interrupted.as_ref().is_some_and(|it| it.last() >= Some(base)) {
             return interrupted.take_if(|it| it.last() == Some(base));
         }
         *interrupted = None;
+        self.keeps_state = true;
         Some(database.appender((*database.history()).clone())).filter(|it| it.last() <= Some(base))
     }
 
@@ -121,12 +145,13 @@ impl Reception {
         let mut rows =
             rows.ok_or(SnapshotError::Frame { kind: frame.kind, offset: frame.offset })?;
         rows.sync(&*database.disk)?;
-        let applied = kept.apply(&mut rows.history, from);
-        if let Err(error) = &applied
-            && (matches!(error, Error::Snapshot(_)) || error.repairable().is_some())
-        {
-            tracing::info!("the stored rows differ from the leader's; requesting a whole snapshot");
-            self.bases.lock().is_state_unfit = true;
+        let mut mismatch = None;
+        let applied = kept.apply(&mut rows.history, from, |found| mismatch = Some(found));
+        let is_damaged = applied.as_ref().is_err_and(|error| error.repairable().is_some());
+        if is_damaged || (mismatch.is_some() && self.keeps_state) {
+            tracing::info!("the stored rows differ from the leader's");
+            let mut reusable = self.bases.lock();
+            (reusable.is_state_unfit, reusable.mismatch) = (true, mismatch);
         }
         self.kept = Some((base, after(kept.last)));
         applied.map(|()| rows)

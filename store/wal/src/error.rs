@@ -53,9 +53,8 @@ pub enum Damage {
     /// segments.
     #[error("the checkpoint is damaged or contradicts the segments before")]
     Checkpoint,
-    /// A frame is corrupt. It cannot be a torn write: a later batch exists, and a batch is written only after the
-    /// previous one was synced.
-    #[error("a frame is damaged although later ones were written after it was durable")]
+    /// A frame is corrupt. It cannot be a torn write: a later batch exists, or all its sectors were written.
+    #[error("a frame is damaged, and no interrupted write explains that")]
     Frame,
     /// The checksum matches, but the content is invalid.
     #[error("the content of a frame cannot be decoded")]

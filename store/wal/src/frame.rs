@@ -92,6 +92,13 @@ pub(super) fn encode(buffer: &mut Vec<u8>, place: Place, record: &Record<'_>) ->
     crc
 }
 
+/// The size that the frame at the beginning of `bytes` states for itself, whatever its checksum.
+pub(super) fn claimed_bytes(bytes: &[u8]) -> Option<usize> {
+    let body_bytes = usize::try_from(bytes.get(8..HEAD_BYTES)?.get_u32_le()).ok()?;
+    // No write, whole or torn, leaves a larger length.
+    Some(if body_bytes > BODY_BYTES_MAX { HEAD_BYTES } else { HEAD_BYTES + body_bytes })
+}
+
 /// The frame at `offset`, if its checksum is valid for that offset.
 pub(super) fn parse(segment: &[u8], seed: u32, offset: usize) -> Option<Frame<'_>> {
     parse_at(segment.get(offset..)?, seed, u32::try_from(offset).ok()?)

@@ -40,12 +40,13 @@
 //! data). If power is lost during a write, any subset of the batch's sectors may survive. So an intact frame after a
 //! damaged one proves nothing if both belong to the same batch. However, a batch is written only after the previous one
 //! was synced. This gives the rule: damage at offset `d` of the last segment is a hole if an intact frame belongs to a
-//! batch that begins after `d`. Any other damage there is a torn tail, which is overwritten with zeros and synced
-//! before anything else is written. Damage in an earlier segment is always a hole, because a segment is complete and
+//! batch that begins after `d`. It is also a hole if no sector of the damaged frame is blank, because a sector that
+//! missed a write still has its zeros. Damage in an earlier segment is always a hole, because a segment is complete and
 //! synced before the next one begins. On a hole, recovery fails with [`Error::Corrupt`] and changes nothing.
 //!
-//! One case is undetectable here: if the last batch is damaged after its sync, it looks like a torn tail. Only the
-//! other members, or checksums below the file system, can help then.
+//! Any other damage looks like a torn tail, although it may have hit acknowledged frames. So recovery first creates
+//! the file [`TORN_TAIL`], and then overwrites the tail with zeros. The caller removes that file when the other members
+//! have ruled out a loss.
 
 mod cache;
 mod durable_offset;
@@ -70,6 +71,9 @@ use detcd_runtime::WAL_PREFIX;
 pub use self::durable_offset::{DurableEnd, DurableEndReader};
 pub use self::error::{Damage, Error, Refusal};
 pub use self::log::Log;
+
+/// An empty file which shows that recovery has discarded the end of the log.
+pub const TORN_TAIL: &str = "wal-torn-tail";
 
 /// A position in the Raft log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]

@@ -10,7 +10,10 @@ use super::frame::{self, ALIGN, Frame};
 use super::log_ids::next_after;
 use super::replay::{Misfit, Replay};
 use super::segment::{self, End, HEADER_BYTES, Header, Segment};
-use super::{Damage, Error, Identity, Options};
+use super::{Damage, Error, Identity, Options, TORN_TAIL};
+
+/// A write reaches the device in units of this size.
+const SECTOR_BYTES: usize = 512;
 
 pub(super) struct Recovery {
     pub replay: Replay,
@@ -84,6 +87,10 @@ pub(super) fn recover(
     let mut torn_tail_bytes = 0;
     if let (Some(last), Some(torn_end)) = (&last, torn_end) {
         torn_tail_bytes = torn_end.saturating_sub(last.end.offset as usize) as u64;
+        if torn_tail_bytes > 0 {
+            disk.open(TORN_TAIL, true).map_err(failed("create", TORN_TAIL))?;
+            disk.sync_dir().map_err(failed("sync the directory of", TORN_TAIL))?;
+        }
         last.mend(torn_end)?;
     }
     disk.sync_dir().map_err(failed("sync the directory of", "wal-*"))?;
@@ -171,7 +178,7 @@ impl Scanned {
 
     /// Classifies the bytes after the last valid frame. If they are the remains of an interrupted write (a torn tail),
     /// returns the offset at which they end. If they are all zero, returns the end of the last valid frame. Fails if
-    /// they contain an intact frame of a later batch, because that proves that synced data was damaged.
+    /// no interrupted write can have left them.
     fn judge_tail(&self) -> Result<usize, Error> {
         let damage = self.end.offset as usize;
         let rest = &self.bytes[damage..];
@@ -183,10 +190,23 @@ impl Scanned {
             frame::parse(&self.bytes, self.segment.seed, at)
                 .is_some_and(|frame| frame.batch as usize > damage)
         };
-        if (damage + ALIGN..torn_end).step_by(ALIGN).any(proves) {
+        if !self.lacks_a_sector(damage) || (damage + ALIGN..torn_end).step_by(ALIGN).any(proves) {
             return Err(self.corrupt());
         }
         Ok(torn_end)
+    }
+
+    /// Whether a sector of the frame at `start` is blank or beyond the end of the file.
+    fn lacks_a_sector(&self, start: usize) -> bool {
+        let Some(length) = frame::claimed_bytes(&self.bytes[start..]) else { return true };
+        let is_blank = |from: usize, to: usize| {
+            self.bytes[from..to.min(self.bytes.len())].iter().all(|it| *it == 0)
+        };
+        let (second, end) =
+            ((start + 1).next_multiple_of(SECTOR_BYTES), start.saturating_add(length));
+        end > self.bytes.len()
+            || is_blank(start, second.min(end))
+            || (second..end).step_by(SECTOR_BYTES).any(|at| is_blank(at, at + SECTOR_BYTES))
     }
 
     /// Rewrites the last batch, and overwrites the torn tail with zeros. After a failed sync, data may be readable

@@ -779,6 +779,131 @@ pub mod rows_reply {
         pub is_live: bool,
     }
 }
+/// A summary of the whole state after one entry.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Fingerprint {
+    /// The id of the last check. Fingerprints of different checks say nothing about each other.
+    #[prost(fixed64, tag = "1")]
+    pub check: u64,
+    #[prost(fixed64, tag = "2")]
+    pub value: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReportRequest {
+    #[prost(uint64, tag = "1")]
+    pub cluster_id: u64,
+    #[prost(uint64, tag = "2")]
+    pub recipient: u64,
+    #[prost(uint64, tag = "3")]
+    pub sender: u64,
+    /// The sender's last applied entry, and its fingerprint there if it has one.
+    #[prost(uint64, tag = "4")]
+    pub index: u64,
+    #[prost(message, optional, tag = "5")]
+    pub fingerprint: ::core::option::Option<Fingerprint>,
+    #[prost(bool, tag = "6")]
+    pub is_fenced: bool,
+    /// Only from a leader: its peer URLs, which a member that lags may not know.
+    #[prost(string, repeated, tag = "7")]
+    pub leader_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Asks a leader to commit an entry first.
+    #[prost(bool, tag = "8")]
+    pub wants_barrier: bool,
+    /// Asks for a checksum of the log from this entry up to `index`. 0 for none.
+    #[prost(uint64, tag = "9")]
+    pub log_from: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReportReply {
+    #[prost(enumeration = "report_reply::Phase", tag = "1")]
+    pub phase: i32,
+    /// A random number that identifies the answering process.
+    #[prost(fixed64, tag = "2")]
+    pub process: u64,
+    #[prost(string, tag = "3")]
+    pub lineage: ::prost::alloc::string::String,
+    /// The generations of both data directories, as the answering member knows them.
+    #[prost(uint64, tag = "4")]
+    pub generation: u64,
+    #[prost(uint64, tag = "5")]
+    pub sender_generation: u64,
+    /// Whether the state is a copy of another member's, which no check has confirmed yet.
+    #[prost(bool, tag = "6")]
+    pub is_copy: bool,
+    #[prost(bool, tag = "7")]
+    pub is_fenced: bool,
+    #[prost(uint64, tag = "8")]
+    pub term: u64,
+    #[prost(bool, tag = "9")]
+    pub is_leader: bool,
+    #[prost(message, optional, tag = "10")]
+    pub applied: ::core::option::Option<LogId>,
+    /// The ends of the log.
+    #[prost(uint64, tag = "11")]
+    pub first_index: u64,
+    #[prost(message, optional, tag = "12")]
+    pub last: ::core::option::Option<LogId>,
+    /// Only if the request wants a barrier: the voters of the newest membership, and the entry that a leader has committed.
+    #[prost(message, repeated, tag = "13")]
+    pub voters: ::prost::alloc::vec::Vec<MemberNode>,
+    #[prost(message, optional, tag = "14")]
+    pub barrier: ::core::option::Option<LogId>,
+    /// The entry at the requested index, if it is applied and still in the log.
+    #[prost(message, optional, tag = "15")]
+    pub entry: ::core::option::Option<LogId>,
+    #[prost(message, optional, tag = "16")]
+    pub fingerprint: ::core::option::Option<Fingerprint>,
+    /// Only if the fingerprints differ: the values from the requested index backwards.
+    #[prost(fixed64, repeated, tag = "17")]
+    pub earlier_values: ::prost::alloc::vec::Vec<u64>,
+    /// Absent unless the log has all requested entries.
+    #[prost(fixed32, optional, tag = "18")]
+    pub log_checksum: ::core::option::Option<u32>,
+}
+/// Nested message and enum types in `ReportReply`.
+pub mod report_reply {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Phase {
+        Running = 0,
+        /// The member waits for a repair. The other fields are empty.
+        UnusableData = 1,
+        /// The member has an empty data directory. The other fields are empty.
+        NoData = 2,
+    }
+    impl Phase {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Running => "PHASE_RUNNING",
+                Self::UnusableData => "PHASE_UNUSABLE_DATA",
+                Self::NoData => "PHASE_NO_DATA",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "PHASE_RUNNING" => Some(Self::Running),
+                "PHASE_UNUSABLE_DATA" => Some(Self::UnusableData),
+                "PHASE_NO_DATA" => Some(Self::NoData),
+                _ => None,
+            }
+        }
+    }
+}
 /// Why a member could not do what another asked of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -2654,6 +2779,295 @@ pub mod repair_server {
     pub const SERVICE_NAME: &str = "detcd.peer.v1.Repair";
     #[cfg(feature = "servers")]
     impl<T> tonic::server::NamedService for RepairServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
+/// Generated client implementations.
+pub mod comparison_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Lets members compare their data. Earlier releases answer UNIMPLEMENTED.
+    #[derive(Debug, Clone)]
+    pub struct ComparisonClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl<T> ComparisonClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> ComparisonClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            ComparisonClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Asks what the member has. It answers whatever its lineage or generation, and also outside of Raft.
+        pub async fn report(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReportRequest>,
+        ) -> std::result::Result<tonic::Response<super::ReportReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/detcd.peer.v1.Comparison/Report",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("detcd.peer.v1.Comparison", "Report"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod comparison_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with ComparisonServer.
+    #[async_trait]
+    pub trait Comparison: std::marker::Send + std::marker::Sync + 'static {
+        /// Asks what the member has. It answers whatever its lineage or generation, and also outside of Raft.
+        async fn report(
+            &self,
+            request: tonic::Request<super::ReportRequest>,
+        ) -> std::result::Result<tonic::Response<super::ReportReply>, tonic::Status>;
+    }
+    /// Lets members compare their data. Earlier releases answer UNIMPLEMENTED.
+    #[derive(Debug)]
+    #[cfg(feature = "servers")]
+    pub struct ComparisonServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    #[cfg(feature = "servers")]
+    impl<T> ComparisonServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    #[cfg(feature = "servers")]
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for ComparisonServer<T>
+    where
+        T: Comparison,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/detcd.peer.v1.Comparison/Report" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReportSvc<T: Comparison>(pub Arc<T>);
+                    impl<T: Comparison> tonic::server::UnaryService<super::ReportRequest>
+                    for ReportSvc<T> {
+                        type Response = super::ReportReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReportRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Comparison>::report(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReportSvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    #[cfg(feature = "servers")]
+    impl<T> Clone for ComparisonServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "detcd.peer.v1.Comparison";
+    #[cfg(feature = "servers")]
+    impl<T> tonic::server::NamedService for ComparisonServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
 }

@@ -58,8 +58,12 @@ impl Cluster {
         if known || self.removed.contains(&member.id) {
             return Vec::new();
         }
-        self.members.insert(member.id, member.clone());
         digest.member(member);
+        self.store_member(member)
+    }
+
+    pub(crate) fn store_member(&mut self, member: &MemberAttributes) -> Vec<Change> {
+        self.members.insert(member.id, member.clone());
         vec![set(MetaKey::Member(member.id), encode_member(member))]
     }
 

@@ -12,7 +12,11 @@ use detcd_tls::Dialer;
 use detcd_transport::{self as transport, KeepAlive};
 use http::{HeaderName, HeaderValue};
 
+/// The text with which a member refuses calls while it loads its data or waits for a repair.
+pub const STARTING: &str = "the member is starting";
+
 /// Asks one member for the description of its cluster. Tries its URLs in turn, each for at most `patience`.
+/// The error is `ResourceBusy` if the member is [starting](STARTING).
 pub async fn describe<R: Runtime>(
     dialer: &Dialer,
     urls: &[String],
@@ -34,6 +38,7 @@ pub async fn describe_as<R: Runtime>(
     for url in urls {
         match R::timeout(patience, ask::<R>(header.clone(), dialer, url, request, patience)).await {
             Ok(Ok(reply)) => return Ok(reply),
+            Ok(Err(error)) if error.kind() == io::ErrorKind::ResourceBusy => return Err(error),
             Ok(Err(error)) => last = error,
             Err(_) => last = io::Error::new(io::ErrorKind::TimedOut, format!("{url}: no answer")),
         }
@@ -55,7 +60,12 @@ async fn ask<R: Runtime>(
     let channel = opened.map_err(io::Error::other)?.with_header(header);
     let mut client = PeerClient::with_origin(channel, http::Uri::from_static("http://peer"));
     let reply = client.describe(*request).await;
-    let reply = reply.map_err(|status| io::Error::other(status.message().to_owned()))?.into_inner();
+    let refused = |status: tonic::Status| {
+        let is_starting = status.message() == STARTING;
+        let kind = if is_starting { io::ErrorKind::ResourceBusy } else { io::ErrorKind::Other };
+        io::Error::new(kind, status.message().to_owned())
+    };
+    let reply = reply.map_err(refused)?.into_inner();
     // A member without data stores this term, and its next election could overflow it.
     if reply.term >= NUMBER_MAX {
         return Err(io::Error::other(format!("the term {} is out of range", reply.term)));

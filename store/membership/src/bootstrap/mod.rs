@@ -5,8 +5,9 @@
 //!
 //! A voter that has lost its disk must not start with an empty log. It no longer knows how it voted and which
 //! entries it acknowledged, so it could help to undo a decision of a quorum. Therefore a founder first asks the other
-//! members. It may start if a quorum is founding the cluster too, or if the leader confirms that this member has never
-//! started. A member that has lost its disk needs a copy of the leader's state (`detcd-repair`), or a new id.
+//! members. It may start if a quorum is founding the cluster too and no member is loading data, or if the leader confirms
+//! that this member has never started.
+//! A member that has lost its disk needs a copy of the leader's state (`detcd-repair`), or a new id.
 //!
 //! The cluster may have grown beyond its founders. So a founder also listens for calls from members that it does not
 //! know, and does not found a cluster after such a call.
@@ -24,8 +25,7 @@ use detcd_config::{ClusterState, Config, InitialCluster};
 use detcd_runtime::Runtime;
 use detcd_tls::Dialer;
 
-pub use self::ask::describe;
-pub use self::ask::describe_as;
+pub use self::ask::{STARTING, describe, describe_as};
 pub use self::discovery::discover;
 pub use self::new_cluster::confirm_new;
 pub use self::new_cluster::{confirm_new_unless_called, listening_time};

@@ -2,6 +2,7 @@
 //! if this member has never started in it.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::time::Duration;
 
 use detcd_api::peer;
@@ -50,8 +51,10 @@ pub async fn confirm_new_unless_called<R: Runtime>(
     loop {
         let asking =
             others.iter().map(|urls| ask::describe::<R>(dialer, urls, &request, patience(config)));
-        let mut replies: Vec<peer::DescribeReply> =
-            join_all(asking).await.into_iter().flatten().collect();
+        let answers = join_all(asking).await;
+        let is_starting = |it: &io::Error| it.kind() == io::ErrorKind::ResourceBusy;
+        let starting = answers.iter().filter(|it| it.as_ref().is_err_and(is_starting)).count();
+        let mut replies: Vec<peer::DescribeReply> = answers.into_iter().flatten().collect();
         let answered = replies.len();
         if proof.is_none()
             && let Some(member_id) = stranger()
@@ -73,21 +76,24 @@ pub async fn confirm_new_unless_called<R: Runtime>(
             });
         }
         replies.extend(proof);
-        if judge(flags, &replies)? {
+        // A member that is starting has data. Only that data can tell whether the cluster exists.
+        let has_leader = replies.iter().any(|it| it.cluster_id == flags.id && it.confirmed);
+        if judge(flags, &replies)? && (starting == 0 || has_leader) {
             let own = replies.iter().filter(|reply| reply.cluster_id == flags.id);
             return Ok(own.map(|reply| reply.term).max().unwrap_or(0));
         }
         others.truncate(flags.members.len() - 1);
         learn(flags, &replies, &mut others);
-        if logged.replace(answered) != Some(answered) {
+        if logged.replace((answered, starting)) != Some((answered, starting)) {
             tracing::info!(
                 answered,
+                starting,
                 of = others.len(),
                 "waiting for a quorum of --initial-cluster, or for the leader if the cluster already exists"
             );
         }
         proof = replies.into_iter().find(|reply| reply.cluster_id == flags.id && reply.established);
-        if proof.is_some()
+        if (proof.is_some() || starting > 0)
             && begin.elapsed() > config.request_timeout()
             && !std::mem::replace(&mut has_advised, true)
         {

@@ -1,6 +1,5 @@
 //! A running member and its shutdown.
 
-mod former_peers;
 mod start;
 mod transfer_on_stop;
 
@@ -11,9 +10,8 @@ use std::time::Duration;
 use detcd_membership::bootstrap::BootstrapError;
 use detcd_raft::observer::Observer;
 use detcd_raft::{Raft, codec};
-use detcd_repair::{self as repair, Marker, Stage};
+use detcd_repair::{self as repair, Comparison, Marker, Stage};
 use detcd_replica::Replica;
-use detcd_replica::peer::Callers;
 use detcd_runtime::stop::Stop;
 use detcd_runtime::tasks::Tasks;
 use detcd_runtime::{Disk, Network, Runtime};
@@ -21,7 +19,8 @@ use detcd_server::ApiRouter;
 use detcd_storage::{self as storage, Storage};
 use detcd_wal as wal;
 use detcd_watch::Hub;
-use futures_util::future::BoxFuture;
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, select_all};
 use openraft_rt::{Select2, WatchReceiver};
 
 use crate::inspect::Inspector;
@@ -103,7 +102,7 @@ pub struct Node<R: Runtime> {
     /// Signals that the cluster has removed this member.
     pub(crate) removed: Stop,
     pub(crate) applier_finished: Stop,
-    pub(crate) callers: Callers,
+    pub(crate) comparison: Arc<Comparison<R>>,
 }
 
 /// The part of a member that serves clients.
@@ -170,18 +169,7 @@ impl<R: Runtime> Node<R> {
             self.removed.stopped().await;
             R::sleep(REMOVED_GRACE).await;
         };
-        let failed: BoxFuture<'_, String> = Box::pin(async {
-            let failure = Box::pin(self.failure_or_divergence());
-            let first = R::select2(failure, Box::pin(self.callers.former_peer())).await;
-            match first {
-                Select2::First(reason) => reason,
-                Select2::Second(peer) => {
-                    // Stop Raft first, so that no further write is acknowledged. It may have stopped already.
-                    _ = self.raft.shutdown().await;
-                    former_peers::remember::<R>(self.reloader.disk.clone(), peer).await
-                }
-            }
-        });
+        let failed: BoxFuture<'_, String> = Box::pin(self.failure());
         match R::select2(failed, Box::pin(removed)).await {
             Select2::First(reason) => Ending::Failed(reason),
             Select2::Second(()) => Ending::Removed,
@@ -193,23 +181,14 @@ impl<R: Runtime> Node<R> {
         Marker::read::<R>(&self.reloader.disk).await.is_ok_and(|marker| marker.is_some())
     }
 
-    async fn failure_or_divergence(&self) -> String {
-        let failure = Box::pin(failure(&self.raft, &self.log, &self.storage));
+    async fn failure(&self) -> String {
+        let reason = failure(&self.raft, (&self.log, &self.storage), &self.comparison).await;
         // A restart with `--force-new-cluster` would split a cluster that has grown again.
-        if !repair::is_enabled(&self.replica.config()) {
-            return failure.await;
+        if repair::is_enabled(&self.replica.config())
+            && (self.storage.is_damaged() || self.log.is_damaged())
+        {
+            repair::request(&self.replica, &self.reloader.disk, Stage::Suspected).await;
         }
-        let (reason, stage) =
-            match R::select2(failure, Box::pin(repair::outvoted(&self.replica))).await {
-                Select2::First(reason) if self.storage.is_damaged() || self.log.is_damaged() => {
-                    (reason, Stage::Suspected)
-                }
-                Select2::First(reason) => return reason,
-                Select2::Second(()) => {
-                    ("its data differs from that of the majority".to_owned(), Stage::Condemned)
-                }
-            };
-        repair::request(&self.replica, &self.reloader.disk, stage).await;
         reason
     }
 
@@ -242,11 +221,11 @@ impl<R: Runtime> Node<R> {
     }
 }
 
-/// Waits until the log, Raft or the database fails, and returns the reason.
+/// Waits until the log, Raft or the database fails, or a comparison ends the member, and returns the reason.
 pub(crate) async fn failure<R: Runtime>(
     raft: &Raft<R>,
-    log: &wal::Log<R>,
-    storage: &Storage<R>,
+    (log, storage): (&wal::Log<R>, &Storage<R>),
+    comparison: &Comparison<R>,
 ) -> String {
     // The `server_metrics` channel closes when Raft stops, and `metrics` then holds the error. Waiting on `metrics`
     // itself would wake this task on every request.
@@ -264,7 +243,6 @@ pub(crate) async fn failure<R: Runtime>(
             Select2::Second(reason) => reason,
         }
     };
-    match R::select2(Box::pin(disk), Box::pin(raft)).await {
-        Select2::First(reason) | Select2::Second(reason) => reason,
-    }
+    let causes = [disk.boxed(), raft.boxed(), comparison.ended().boxed()];
+    select_all(causes).await.0
 }

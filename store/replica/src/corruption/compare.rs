@@ -51,7 +51,7 @@ pub(super) enum Verdict {
 }
 
 /// The hash of a majority of the voters. A sole voter needs a learner that agrees.
-pub(super) fn confirmed(members: &[PeerHash]) -> Option<HashAnswer> {
+fn confirmed(members: &[PeerHash]) -> Option<HashAnswer> {
     let voters = members.iter().filter(|member| member.is_voter).count();
     members.iter().filter_map(|member| member.answer).find(|answer| {
         let equal = || members.iter().filter(|member| member.hash() == Some(answer.hash));
@@ -62,12 +62,6 @@ pub(super) fn confirmed(members: &[PeerHash]) -> Option<HashAnswer> {
 /// The members that differ from a majority. `members` includes this member.
 pub(super) fn outvoted(members: &[PeerHash]) -> Vec<u64> {
     confirmed(members).map_or_else(Vec::new, |right| unequal(&right, members))
-}
-
-/// `members` includes this member.
-pub(super) fn is_disputed(local: &HashAnswer, members: &[PeerHash]) -> Option<bool> {
-    let has_majority = confirmed(members).is_some_and(|right| right.hash == local.hash);
-    (has_majority || !unequal(local, members).is_empty()).then_some(!has_majority)
 }
 
 /// Compares the hashes of one compaction on all members.
@@ -124,13 +118,13 @@ mod tests {
                 ..peer(id, answer(10, 5, *hash))
             };
             let members: Vec<_> = hashes.iter().zip(1..).map(member).collect();
-            (outvoted(&members), is_disputed(&answer(10, 5, hashes[0]), &members))
+            outvoted(&members)
         };
-        assert_eq!(judge(3, &[1, 1, 2, 2]), (vec![3, 4], Some(false)));
-        assert_eq!(judge(3, &[2, 1, 1, 2]), (vec![1, 4], Some(true)));
-        assert_eq!(judge(2, &[2, 1, 2]), (vec![], Some(true)));
-        assert_eq!(judge(1, &[1, 1, 2]), (vec![3], Some(false)));
-        assert_eq!(judge(1, &[1, 2, 2]), (vec![], Some(true)));
+        assert_eq!(judge(3, &[1, 1, 2, 2]), [3, 4]);
+        assert_eq!(judge(3, &[2, 1, 1, 2]), [1, 4]);
+        assert_eq!(judge(2, &[2, 1, 2]), [0; 0]);
+        assert_eq!(judge(1, &[1, 1, 2]), [3]);
+        assert_eq!(judge(1, &[1, 2, 2]), [0; 0]);
     }
 
     #[test]

@@ -1,22 +1,18 @@
-//! Compares key-space hashes across members, to detect corruption that a member's own checksums miss.
+//! etcd's checks: they compare hashes of the key space, and raise the CORRUPT alarm.
 
 mod at_start;
 mod compare;
 mod peer_hashes;
-mod quarantine;
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use detcd_machine::{Alarm, AlarmCommand, AlarmKind, Command, Requester};
 use detcd_runtime::Runtime;
 use detcd_state::HashAnswer;
-use openraft_rt::Instant as _;
 
 pub use self::at_start::{Difference, Standing};
 use self::compare::Verdict;
-use self::peer_hashes::{PeerHash, peer_hashes, peer_hashes_within};
-pub(crate) use self::quarantine::Quarantine;
+use self::peer_hashes::{PeerHash, peer_hashes};
 use crate::Replica;
 
 pub struct Checker<R: Runtime> {
@@ -33,49 +29,15 @@ impl<R: Runtime> Checker<R> {
     }
 
     /// Whether a majority of the voters agrees on data that differs from this member's.
+    #[deprecated(note = "members compare their data all the time; use `Replica::fence`")]
     pub async fn is_outvoted(&self) -> bool {
-        let Ok(newest) = self.replica.hash_at(0).await else { return false };
-        let compactions =
-            self.replica.state().with_machine(|it| it.compaction_hashes().collect::<Vec<_>>());
-        for hash in [newest.hash].into_iter().chain(compactions) {
-            if self.is_outvoted_on(HashAnswer { hash, ..newest }).await {
-                return true;
-            }
-        }
-        // A majority may lack this member's revision: others lag, or wrong data made a transaction write only here.
-        let peers = peer_hashes(&self.replica, 0).await;
-        let reached: BTreeSet<_> =
-            peers.iter().filter_map(|peer| Some(peer.hash()?.span.revision)).collect();
-        for revision in reached.into_iter().filter(|it| *it < newest.hash.span.revision) {
-            if let Ok(local) = self.replica.hash_at(revision).await
-                && self.is_outvoted_on(local).await
-            {
-                return true;
-            }
-        }
-        false
+        self.replica.fence().is_some_and(|fence| fence.is_outvoted)
     }
 
-    async fn is_outvoted_on(&self, local: HashAnswer) -> bool {
-        let peers = peer_hashes(&self.replica, local.hash.span.revision).await;
-        compare::outvoted(&self.with_own(Some(local), peers)).contains(&self.replica.member_id())
-    }
-
-    /// False if a majority shares this member's data. Otherwise true if any member differs, and else `None`.
+    /// Whether another member has other data, and no majority shares this member's.
+    #[deprecated(note = "members compare their data all the time; use `Replica::fence`")]
     pub async fn is_disputed(&self) -> Option<bool> {
-        let (local, members) = self.newest_hashes().await?;
-        compare::is_disputed(&local, &members)
-    }
-
-    /// This member's newest hash, and the hashes of all members for the same revision.
-    async fn newest_hashes(&self) -> Option<(HashAnswer, Vec<PeerHash>)> {
-        let begin = R::Instant::now();
-        let local = self.replica.hash_at(0).await.ok()?;
-        let limit = self.replica.config().request_timeout() + 4 * begin.elapsed();
-        // The followers must have applied the revision.
-        R::sleep_until(begin + 2 * self.replica.heartbeat()).await;
-        let peers = peer_hashes_within(&self.replica, local.hash.span.revision, limit).await;
-        Some((local, self.with_own(Some(local), peers)))
+        Some(self.replica.is_fenced())
     }
 
     /// Compares hashes at the current revision every `interval` while this member is the leader.

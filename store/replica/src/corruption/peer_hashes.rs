@@ -1,7 +1,5 @@
 //! Asks the other members for hashes of their data.
 
-use std::time::Duration;
-
 use detcd_api::peer;
 use detcd_machine::{HashSpan, SpanHash};
 use detcd_raft::peers::Purpose;
@@ -27,14 +25,7 @@ impl PeerHash {
 
 /// The hashes of all other members at `revision`.
 pub(super) async fn peer_hashes<R: Runtime>(replica: &Replica<R>, revision: i64) -> Vec<PeerHash> {
-    peer_hashes_within(replica, revision, replica.config().request_timeout()).await
-}
-
-pub(super) async fn peer_hashes_within<R: Runtime>(
-    replica: &Replica<R>,
-    revision: i64,
-    limit: Duration,
-) -> Vec<PeerHash> {
+    let limit = replica.config().request_timeout();
     let others = replica.members().into_iter().filter(|member| member.id != replica.member_id());
     let asking = others.map(|member| async move {
         let asking = peer_hash(replica, member.id, revision);
@@ -48,7 +39,7 @@ pub(super) async fn peer_hashes_within<R: Runtime>(
     join_all(asking).await
 }
 
-pub(super) async fn peer_hash<R: Runtime>(
+async fn peer_hash<R: Runtime>(
     replica: &Replica<R>,
     member_id: u64,
     revision: i64,

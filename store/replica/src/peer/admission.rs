@@ -4,7 +4,9 @@
 //! would count one member twice towards a quorum.
 
 use detcd_api::peer;
+use detcd_membership::bootstrap::STARTING;
 use detcd_raft::caller::Caller;
+use detcd_raft::peers::REMOVED;
 use detcd_raft::{StoredMembership, is_voter};
 use detcd_runtime::Runtime;
 use detcd_telemetry::throttle::KeyedThrottle;
@@ -123,8 +125,7 @@ impl<R: Runtime> Admission<R> {
                 return Err(Refusal::Undecided);
             }
         }
-        let is_deliberate = history.lineage.began_with_data() || history.lineage.was_forced();
-        if is_sole_voter && history.removed.is_empty() && !is_deliberate {
+        if is_sole_voter && history.removed.is_empty() && !history.lineage.is_deliberate() {
             self.callers.note_former_peer(sender);
         }
         Err(Refusal::OtherLineage)
@@ -166,9 +167,7 @@ impl<R: Runtime> Admission<R> {
                 "this is member {:x}, and the request is meant for member {:x}",
                 self.member_id, envelope.recipient
             )),
-            Refusal::Removed => Status::permission_denied(
-                "the member has been permanently removed from the cluster",
-            ),
+            Refusal::Removed => Status::permission_denied(REMOVED),
             Refusal::OtherLineage => Status::failed_precondition(
                 "the member belongs to another cluster with the same ID, which was founded, \
                  restored or forced separately",
@@ -179,5 +178,5 @@ impl<R: Runtime> Admission<R> {
 }
 
 pub(super) fn starting() -> Status {
-    Status::unavailable("the member is starting")
+    Status::unavailable(STARTING)
 }

@@ -13,9 +13,13 @@ use tonic::{Status, Streaming};
 
 use super::admission::Envelope;
 use super::service::{PeerService, Served};
+use crate::Replica;
+use crate::evidence::{Conflict, Dispute};
 
 /// The leader retries a failed transfer at least once a second, so only some failures are logged.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+/// In election timeouts. Each retry makes both members read their rows.
+const PAUSE_AFTER_DISPUTE: u32 = 4;
 
 impl<R: Runtime> PeerService<R> {
     /// Installs a snapshot after all its chunks have arrived undamaged.
@@ -35,15 +39,28 @@ impl<R: Runtime> PeerService<R> {
         member.replica.peers().note_established(sender);
         let meters = member.replica.peer_meters().clone();
         let receiving = async {
-            if member.replica.suspects().contains(&sender) {
-                return Err(Status::failed_precondition(
-                    "the leader's data differed from the majority's; stop the leader, and start it after all others",
-                ));
+            let disputes = member.replica.evidence().findings().disputes;
+            if disputes.get(&sender).is_some_and(|it| it.conflict > Conflict::Rows) {
+                return Err(Status::failed_precondition("the member disputes the leader's data"));
             }
-            let writer = receive(member, &header, chunk, chunks, meters.of(sender)).await?;
+            let writer = match receive(member, &header, chunk, chunks, meters.of(sender)).await {
+                Ok(writer) => writer,
+                Err(status) if has_other_rows(&member.replica) => {
+                    return Err(dispute(&member.replica, sender, status).await);
+                }
+                Err(status) => return Err(status),
+            };
+            if lacks_revisions(&member.replica, &writer) {
+                let status = Status::failed_precondition("the snapshot lacks applied revisions");
+                return Err(dispute(&member.replica, sender, status).await);
+            }
             // The transfer may have taken long.
             self.admit_snapshot(caller, &header)?;
-            inbound::install(&member.raft, header, writer).await
+            note_copy(&member.replica).await?;
+            let installed = inbound::install(&member.raft, header, writer).await;
+            // A check that ended during the installation was about the earlier state.
+            note_copy(&member.replica).await?;
+            installed
         };
         let received = meters.received_snapshots.measure::<R, _, _>(sender, receiving).await;
         if let Err(status) = &received
@@ -65,6 +82,34 @@ impl<R: Runtime> PeerService<R> {
         member.check(header.vote, |receiver| receiver.check_snapshot(header))?;
         Ok(member)
     }
+}
+
+fn has_other_rows<R: Runtime>(replica: &Replica<R>) -> bool {
+    let state = replica.state();
+    state.storage().take_contradiction(state.with_machine(|machine| machine.compact_revision()))
+}
+
+/// Whether the snapshot has later entries than this member, but an earlier revision.
+fn lacks_revisions<R: Runtime>(replica: &Replica<R>, snapshot: &SnapshotWriter<R>) -> bool {
+    replica.state().with_last_applied(|machine, own| {
+        snapshot.last_applied().is_some_and(|it| it.position.index > own.position.index)
+            && snapshot.revision().is_some_and(|revision| revision < machine.revision())
+    })
+}
+
+/// Keeps the member's own rows, because they may be the last correct ones. Returns `status`.
+async fn dispute<R: Runtime>(replica: &Replica<R>, sender: u64, status: Status) -> Status {
+    let generation = replica.peers().generation(sender);
+    let dispute = Dispute { conflict: Conflict::Rows, generation };
+    replica.evidence().change(|findings| findings.add(sender, dispute));
+    replica.evidence().suspect();
+    R::sleep(PAUSE_AFTER_DISPUTE * replica.config().election_timeout()).await;
+    status
+}
+
+async fn note_copy<R: Runtime>(replica: &Replica<R>) -> Result<(), Status> {
+    replica.evidence().change(|findings| findings.note_copy());
+    replica.evidence().store::<R>().await.map_err(|error| Status::internal(error.to_string()))
 }
 
 /// Verifies and writes the first `chunk` and the remaining `chunks`.

@@ -7,12 +7,13 @@ use detcd_api::peer;
 use detcd_api::peer::peer_server::Peer;
 use detcd_convert as convert;
 use detcd_lease::{Lessor, TimeToLive};
+use detcd_machine::Command;
 use detcd_membership::reconfigure::{ChangeError, change_from_peer, refusal_to_peer};
 use detcd_raft::caller::Caller;
 use detcd_raft::inbound::{self, malformed, missing};
 use detcd_raft::leader_ops::{LeaderError, LeaderOps};
-use detcd_raft::plausibility::{Flaw, Receiver};
-use detcd_raft::{PeerMeter, Proposal, Raft, codec};
+use detcd_raft::plausibility::{Flaw, OTHER_HISTORY, Receiver};
+use detcd_raft::{CallGenerations, PeerMeter, Proposal, Raft, codec};
 use detcd_runtime::Runtime;
 use futures_util::stream::BoxStream;
 use futures_util::{StreamExt, TryStreamExt};
@@ -26,6 +27,7 @@ use super::admission::{Admission, Envelope, starting};
 use super::callers::Callers;
 use crate::Replica;
 use crate::member_progress::own_progress;
+use crate::read_proof::ReadProof;
 
 /// Maximum number of unanswered commands of one stream. It exceeds the leader's limit on proposals, so an overloaded
 /// leader refuses commands instead of delaying them.
@@ -68,6 +70,9 @@ impl<R: Runtime> Served<R> {
         };
         check(&receiver).map_err(|flaw| {
             self.replica.peers().report_violation(vote.map_or(0, |vote| vote.node_id), flaw);
+            if flaw == OTHER_HISTORY {
+                self.replica.evidence().suspect();
+            }
             malformed(flaw)
         })
     }
@@ -91,8 +96,28 @@ impl<R: Runtime> PeerService<R> {
         self.member.get().ok_or_else(starting)
     }
 
+    /// Refuses a call from or to a data directory that a repair has replaced.
+    fn open<T>(&self, request: Request<T>) -> Result<(Caller, T), Status> {
+        let caller = Caller::read(request.metadata());
+        if let Some(Served { replica, .. }) = self.member.get()
+            && let Some(known) = CallGenerations::read(request.metadata())
+            && replica.state().cluster_history().lineage.is_related(&caller.lineage)
+        {
+            // An uncommitted generation must not keep out the sender, because only its entries may undo that one.
+            let is_sender_replaced =
+                caller.id.is_some_and(|id| known.sender < replica.state().generation(id));
+            if is_sender_replaced || known.recipient > replica.peers().own_generation() {
+                let whose = if is_sender_replaced { "sender" } else { "recipient" };
+                replica.evidence().suspect();
+                let reason = format!("a repair has replaced the {whose}'s data directory");
+                return Err(Status::failed_precondition(reason));
+            }
+        }
+        Ok((caller, request.into_inner()))
+    }
+
     pub(super) fn admit(&self, caller: &Caller, envelope: Envelope) -> Result<&Served<R>, Status> {
-        let member = self.member.get().filter(|member| !member.replica.is_quarantined());
+        let member = self.member.get().filter(|member| !member.replica.is_excluded());
         self.admission.admit(member, caller, envelope)
     }
 
@@ -128,6 +153,10 @@ impl<R: Runtime> PeerService<R> {
         let addresses = (request.cluster_id, request.recipient, candidate);
         let member = self.admit_counted(caller, addresses, request)?;
         member.check(request.vote, |receiver| receiver.check_vote(request))?;
+        if request.last_log_id.map(codec::log_id_from_peer) < member.replica.log_floor() {
+            let reason = "the candidate lacks entries that this member may have acknowledged";
+            return Err(Status::failed_precondition(reason));
+        }
         Ok(member)
     }
 
@@ -166,7 +195,14 @@ impl<R: Runtime> PeerService<R> {
         }
         let replica = &member.replica.inner;
         crate::lineage::wait_before_names(command, &replica.leadership, &replica.state).await;
-        let reply = match member.local.propose(proposal).await {
+        // The outcome would come from a disputed state. The other commands are needed to settle the dispute.
+        let is_for_clients =
+            !matches!(command, Command::SetMember(_) | Command::Alarm(_) | Command::Cluster(_));
+        let proposed = match is_for_clients && member.replica.is_fenced() {
+            true => Err(LeaderError::NotLeader),
+            false => member.local.propose(proposal).await,
+        };
+        let reply = match proposed {
             Ok(reply) => {
                 let answer = reply.answer.ok_or_else(|| missing("a command's answer"))?;
                 peer::ForwardReply {
@@ -185,10 +221,6 @@ impl<R: Runtime> PeerService<R> {
     }
 }
 
-fn open<T>(request: Request<T>) -> (Caller, T) {
-    (Caller::read(request.metadata()), request.into_inner())
-}
-
 #[tonic::async_trait]
 impl<R: Runtime> Peer for PeerService<R> {
     type AppendStream = BoxStream<'static, Result<peer::AppendResponse, Status>>;
@@ -198,7 +230,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         &self,
         request: Request<Streaming<peer::AppendRequest>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
-        let (caller, mut requests) = open(request);
+        let (caller, mut requests) = self.open(request)?;
         let Some(member) = self.member.get() else {
             // Only the request names its sender and recipient, which a founder needs to know.
             if let Some(first) = requests.message().await? {
@@ -235,7 +267,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         &self,
         request: Request<peer::VoteRequest>,
     ) -> Result<Response<peer::VoteResponse>, Status> {
-        let (caller, request) = open(request);
+        let (caller, request) = self.open(request)?;
         let member = self.admit_candidate(&caller, &request)?;
         inbound::vote(&member.raft, request).await.map(Response::new)
     }
@@ -244,7 +276,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         &self,
         request: Request<peer::VoteRequest>,
     ) -> Result<Response<peer::VoteResponse>, Status> {
-        let (caller, request) = open(request);
+        let (caller, request) = self.open(request)?;
         let member = self.admit_candidate(&caller, &request)?;
         if member.replica.inner.failover.suspected_leader_is_alive() {
             return Err(Status::failed_precondition("this member still hears from its leader"));
@@ -256,7 +288,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         &self,
         request: Request<Streaming<peer::SnapshotChunk>>,
     ) -> Result<Response<peer::SnapshotReply>, Status> {
-        let (caller, chunks) = open(request);
+        let (caller, chunks) = self.open(request)?;
         self.receive_snapshot(&caller, chunks).await.map(Response::new)
     }
 
@@ -264,7 +296,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         &self,
         request: Request<peer::TransferLeaderRequest>,
     ) -> Result<Response<peer::TransferLeaderReply>, Status> {
-        let (caller, request) = open(request);
+        let (caller, request) = self.open(request)?;
         let envelope = Envelope::of_leader(request.cluster_id, request.recipient, request.vote);
         let member = self.admit(&caller, envelope)?;
         member.check(request.vote, |receiver| receiver.check_transfer(&request))?;
@@ -276,27 +308,35 @@ impl<R: Runtime> Peer for PeerService<R> {
         request: Request<peer::ReadIndexRequest>,
     ) -> Result<Response<peer::ReadIndexReply>, Status> {
         use peer::read_index_reply::Result as Answer;
-        let (caller, request) = open(request);
+        let generation = CallGenerations::read(request.metadata()).map(|it| it.sender);
+        let (caller, request) = self.open(request)?;
         let addresses = (request.cluster_id, request.recipient, request.sender);
         let member = self.admit_counted(&caller, addresses, &request)?;
         let local = &member.local;
-        let read = match request.vote.map(codec::vote_from_peer) {
+        let is_current =
+            generation.is_none_or(|it| it >= member.replica.peers().generation(request.sender));
+        let read = match request.vote.filter(|_| is_current).map(codec::vote_from_peer) {
             Some(vote) => local.read_log_id_for(request.sender, vote).await,
             // Members of earlier versions do not send their vote.
             None => local.read_log_id().await,
         };
+        let proof = read.as_ref().ok().filter(|_| !member.replica.is_fenced());
+        let proof = proof.and_then(|read| ReadProof::of(member.replica.state(), read.index));
         let (answer, term) = match read {
             Ok(read) => (Answer::Index(read.index), read.leader_id.term),
             Err(error) => (Answer::Error(codec::error_to_peer(&error).into()), 0),
         };
-        self.reply(request.sender, peer::ReadIndexReply { result: Some(answer), term })
+        let mut reply =
+            self.reply(request.sender, peer::ReadIndexReply { result: Some(answer), term })?;
+        proof.inspect(|proof| proof.write(reply.metadata_mut()));
+        Ok(reply)
     }
 
     async fn forward(
         &self,
         request: Request<peer::ForwardRequest>,
     ) -> Result<Response<peer::ForwardReply>, Status> {
-        let (caller, request) = open(request);
+        let (caller, request) = self.open(request)?;
         self.propose(&caller, request).await
     }
 
@@ -304,7 +344,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         &self,
         request: Request<Streaming<peer::ForwardRequest>>,
     ) -> Result<Response<Self::ForwardManyStream>, Status> {
-        let (caller, requests) = open(request);
+        let (caller, requests) = self.open(request)?;
         let shared = Arc::new((self.clone(), caller));
         let replies = requests.map(move |request| {
             let shared = Arc::clone(&shared);
@@ -318,7 +358,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         request: Request<peer::LeaseRenewRequest>,
     ) -> Result<Response<peer::LeaseRenewReply>, Status> {
         use peer::lease_renew_reply::Result as Reply;
-        let (caller, request) = open(request);
+        let (caller, request) = self.open(request)?;
         let member =
             self.admit(&caller, Envelope::new(request.cluster_id, request.recipient, None))?;
         let result = match member.lessor.renew(request.id).await {
@@ -333,7 +373,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         request: Request<peer::LeaseTimeToLiveRequest>,
     ) -> Result<Response<peer::LeaseTimeToLiveReply>, Status> {
         use peer::lease_time_to_live_reply::{Lease, Result as Reply};
-        let (caller, request) = open(request);
+        let (caller, request) = self.open(request)?;
         let member =
             self.admit(&caller, Envelope::new(request.cluster_id, request.recipient, None))?;
         let result = match member.lessor.time_to_live(request.id, request.keys).await {
@@ -359,8 +399,8 @@ impl<R: Runtime> Peer for PeerService<R> {
         }
         // Fails until this member has recovered its state, because only that state shows whether the cluster has
         // started.
-        let (replica, (caller, request)) = (&self.member()?.replica, open(request));
-        let mut reply = replica.describe(request).await;
+        let (replica, caller) = (&self.member()?.replica, Caller::read(request.metadata()));
+        let mut reply = replica.describe(request.into_inner()).await;
         // Another cluster may have a member with the id of one that was removed here.
         let own = &replica.state().cluster_history().lineage;
         reply.sender_removed &=
@@ -372,7 +412,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         &self,
         request: Request<peer::ReconfigureRequest>,
     ) -> Result<Response<peer::ReconfigureReply>, Status> {
-        let (caller, request) = open(request);
+        let (caller, request) = self.open(request)?;
         let addresses = (request.cluster_id, request.recipient, request.sender);
         let member = self.admit_counted(&caller, addresses, &request)?;
         let change = change_from_peer(request.change.ok_or_else(|| missing("change"))?);
@@ -389,9 +429,9 @@ impl<R: Runtime> Peer for PeerService<R> {
         &self,
         request: Request<peer::HashRequest>,
     ) -> Result<Response<peer::HashReply>, Status> {
-        let (caller, request) = open(request);
+        let (caller, request) = self.open(request)?;
         let envelope = Envelope::new(request.cluster_id, request.recipient, None);
-        // A quarantined member answers too, because other starting members may need its hash for their majority.
+        // A member outside of Raft answers too, because starting members compare their data with its hash.
         let member = self.admission.admit(self.member.get(), &caller, envelope)?;
         let answer = member.replica.hash_at(request.revision).await;
         let answer = answer.map_err(|error| Status::out_of_range(error.to_string()))?;
@@ -407,7 +447,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         &self,
         request: Request<peer::ProgressRequest>,
     ) -> Result<Response<peer::ProgressReply>, Status> {
-        let (caller, request) = open(request);
+        let (caller, request) = self.open(request)?;
         let member =
             self.admit(&caller, Envelope::new(request.cluster_id, request.recipient, None))?;
         let mut response = Response::new(own_progress(&member.replica));

@@ -64,7 +64,7 @@ pub struct Channel {
     sender: h2::client::SendRequest<Bytes>,
     state: Arc<State>,
     spawn: fn(BoxFuture<'static, ()>),
-    header: Option<(http::HeaderName, http::HeaderValue)>,
+    headers: Vec<(http::HeaderName, http::HeaderValue)>,
 }
 
 /// The shared state of a connection and its requests.
@@ -116,7 +116,15 @@ impl Drop for Running {
 impl Channel {
     /// Adds `header` to every request through this clone.
     pub fn with_header(self, header: Option<(http::HeaderName, http::HeaderValue)>) -> Self {
-        Self { header, ..self }
+        self.with_headers(header)
+    }
+
+    /// Like [`Self::with_header`], for several headers.
+    pub fn with_headers(
+        self,
+        headers: impl IntoIterator<Item = (http::HeaderName, http::HeaderValue)>,
+    ) -> Self {
+        Self { headers: headers.into_iter().collect(), ..self }
     }
 
     /// Whether the connection accepts no more requests: it has ended, or will end after the running requests.
@@ -189,7 +197,7 @@ async fn begin<R: Runtime>(
     let state = Arc::<State>::default();
     let life_signs = KeepAliveTimer::<R>::new(keep_alive);
     drop(R::spawn(Driver::new(connection, life_signs, heard, Arc::clone(&state))));
-    Ok(Channel { sender, state, spawn: |task| drop(R::spawn(task)), header: None })
+    Ok(Channel { sender, state, spawn: |task| drop(R::spawn(task)), headers: Vec::new() })
 }
 
 impl Service<http::Request<Body>> for Channel {
@@ -207,7 +215,7 @@ impl Service<http::Request<Body>> for Channel {
 
     fn call(&mut self, request: http::Request<Body>) -> Answering {
         let (mut head, body) = request.into_parts();
-        head.headers.extend(self.header.clone());
+        head.headers.extend(self.headers.iter().cloned());
         let request = http::Request::from_parts(head, ());
         // The request is counted before it is sent, because the driver runs the keep-alive timer only while a request
         // is running.

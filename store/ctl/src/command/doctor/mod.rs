@@ -6,6 +6,7 @@
 mod certificates;
 mod clocks;
 mod consensus;
+mod data;
 mod facts;
 mod programs;
 mod report;
@@ -22,13 +23,14 @@ use crate::output::Say;
 use crate::print::{Style, readable};
 use crate::survey::Survey;
 
-const CHECKS: [fn(&Facts) -> Check; 16] = [
+const CHECKS: [fn(&Facts) -> Check; 17] = [
     consensus::members,
     consensus::quorum,
     consensus::leader,
     consensus::lag,
     programs::check,
     consensus::versions,
+    data::check,
     resources::alarms,
     resources::quota,
     resources::fsync,

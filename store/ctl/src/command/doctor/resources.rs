@@ -30,8 +30,7 @@ pub(super) fn alarms(facts: &Facts) -> Check {
             "NOSPACE" => "Free space, or raise --quota-backend-bytes.",
             "CORRUPT" => {
                 "The alarm does not prove which member is damaged. Save a snapshot of each, compare \
-                 `detcdctl endpoint hashkv --cluster`, and see \"Compare the data of the members\" \
-                 in the manual."
+                 `detcdctl endpoint hashkv --cluster`, and see \"Fenced members\" in the manual."
             }
             _ => "Find the cause in the member's log.",
         };

@@ -8,7 +8,7 @@ use detcd_api::peer;
 use detcd_membership::bootstrap::{self, BootstrapError};
 use detcd_raft::observer::{Observation, Observer};
 use detcd_raft::peers::Peers;
-use detcd_raft::{Raft, leader_of, leads, pace_ticks};
+use detcd_raft::{Raft, leader_of, leads, pace_ticks_while};
 use detcd_replica::Replica;
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
@@ -40,7 +40,8 @@ pub(super) fn spawn<R: Runtime>(
     if replica.config().self_repair {
         tasks.until_stop(detcd_repair::serve_rejoins(replica.clone(), raft.clone()));
     }
-    tasks.until_stop(pace_ticks(raft.clone()));
+    let leader = replica.clone();
+    tasks.until_stop(pace_ticks_while(raft.clone(), move || leader.reaches_quorum()));
     tasks.until_stop(follow_members(raft.clone(), peers));
     let reconfigurer = replica.reconfigurer().clone();
     tasks.until_stop(async move { reconfigurer.run().await });
@@ -107,8 +108,8 @@ async fn follow_members<R: Runtime>(raft: Raft<R>, peers: Peers<R>) {
     }
 }
 
-/// Finds out whether this member was removed. While it hears from no leader, it asks the other members that it
-/// knows. They may all have been replaced meanwhile, so it also asks the members in `--initial-cluster`.
+/// Finds out whether this member was removed, if no refused call has shown that. While it hears from no leader, it asks
+/// the other members that it knows. They may all have been replaced meanwhile, so it also asks the members in `--initial-cluster`.
 async fn notice_removal<R: Runtime>(replica: Replica<R>, dialer: Dialer, removed: Stop) {
     let patience = replica.config().election_timeout();
     loop {

@@ -1,12 +1,11 @@
 //! Checks and defragments the database before the member serves clients.
 
-use detcd_repair::{self as repair, Stage};
-use detcd_replica::Replica;
-use detcd_replica::corruption::{Checker, Standing};
+use detcd_repair::{self as repair, Comparison};
+use detcd_replica::corruption::Checker;
+use detcd_replica::{Member, Replica};
 use detcd_runtime::Runtime;
-use detcd_runtime::tasks::Tasks;
 
-use crate::node::{Environment, StartError};
+use crate::node::StartError;
 
 /// Defragments the database if it has at least `--bootstrap-defrag-threshold-megabytes` of unused space.
 pub(super) async fn defragment<R: Runtime>(replica: &Replica<R>) {
@@ -25,52 +24,40 @@ pub(super) async fn defragment<R: Runtime>(replica: &Replica<R>) {
     }
 }
 
-/// Whether a majority decides the outcome of `InitialCorruptCheck`. Otherwise any difference stops the member.
-pub(super) fn needs_majority<R: Runtime>(replica: &Replica<R>) -> bool {
-    let config = replica.config();
-    config.initial_corrupt_check && repair::is_enabled(&config) && replica.members().len() > 2
+/// Fails if the files belong to one member and the flags describe another one. A member may change its name or its
+/// peer URLs, so only flags that fit another member prove a mistake.
+pub(super) fn check_owner<R: Runtime>(replica: &Replica<R>) -> Result<(), StartError> {
+    let (config, members) = (replica.config(), replica.members());
+    let has_name = |member: &Member| member.name == config.name;
+    let has_url = |member: &Member| {
+        member.peer_urls.iter().any(|url| config.initial_advertise_peer_urls.contains(url))
+    };
+    let Some(owner) = members.iter().find(|it| it.id == replica.member_id()) else { return Ok(()) };
+    let described = members.iter().find(|it| has_name(it) || has_url(it));
+    match described.filter(|_| !has_name(owner) && !has_url(owner) && !config.force_new_cluster) {
+        None => Ok(()),
+        Some(described) => Err(StartError::Config(vec![format!(
+            "the data directory belongs to member {:x} ({}), but the flags describe member {:x} ({}): \
+             mount this member's own volume, or start it with an empty data directory",
+            owner.id, owner.name, described.id, described.name
+        )])),
+    }
 }
 
-/// Runs `InitialCorruptCheck`, if it is on, and ends the quarantine. Calls `serve_peers` as early as is safe.
+/// `InitialCorruptCheck`. etcd stops at any difference. But the wrong member needs a quorum for its repair, so a member
+/// that a majority could confirm is only fenced.
 pub(super) async fn check_data<R: Runtime>(
     replica: &Replica<R>,
-    has_data: bool,
-    (environment, tasks): (&Environment, &Tasks<R>),
-    serve_peers: impl FnOnce(),
+    comparison: &Comparison<R>,
 ) -> Result<(), StartError> {
     let checker = Checker { replica: replica.clone() };
-    if has_data && needs_majority(replica) {
-        // Members may have been added while the log was replayed.
-        replica.set_quarantined(true);
-        serve_peers();
-        ask_majority(&checker, environment, tasks).await.map_err(StartError::Failed)?;
-    } else {
-        if has_data && replica.config().initial_corrupt_check {
-            checker.check_at_start().await.map_err(StartError::Failed)?;
-        }
-        serve_peers();
+    let Some(difference) = checker.difference().await.map_err(StartError::Failed)? else {
+        return Ok(());
+    };
+    if !repair::is_enabled(&replica.config()) || replica.members().len() <= 2 {
+        return Err(StartError::Failed(difference.message));
     }
-    replica.set_quarantined(false);
+    tracing::error!("{}", difference.message);
+    comparison.dispute(&difference.members);
     Ok(())
-}
-
-/// An intact member must start despite a difference, because the wrong member needs a quorum for its repair.
-async fn ask_majority<R: Runtime>(
-    checker: &Checker<R>,
-    environment: &Environment,
-    tasks: &Tasks<R>,
-) -> Result<(), String> {
-    let Some(difference) = checker.difference().await? else { return Ok(()) };
-    match checker.standing(tasks).await {
-        Standing::Confirmed => Ok(()),
-        // A member that waits for a repair needs this member for a quorum. A silent member may have the correct data.
-        Standing::Undecided if repair::all_wait(&checker.replica, &difference.members).await => {
-            checker.check_at_start().await
-        }
-        Standing::Undecided => Err(difference.message),
-        Standing::Outvoted => {
-            repair::request(&checker.replica, &environment.disk, Stage::Condemned).await;
-            Err(difference.message)
-        }
-    }
 }

@@ -25,9 +25,9 @@ use detcd_raft::network::Links;
 use detcd_raft::observer::Observer;
 use detcd_raft::peers::Peers;
 use detcd_raft::{self as raft, Raft};
-use detcd_repair::{self as repair, RepairService};
-use detcd_replica::Replica;
+use detcd_repair::{self as repair, Comparison, ComparisonParts, RepairService};
 use detcd_replica::peer::{Callers, Served};
+use detcd_replica::{Member, Replica};
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use detcd_runtime::tasks::Tasks;
@@ -43,7 +43,7 @@ use openraft_rt::Select2;
 
 use self::initial_cluster::Founding;
 use self::recover::Recovered;
-use crate::node::{self, Environment, Node, Reloader, StartError, former_peers};
+use crate::node::{self, Environment, Node, Reloader, StartError};
 
 /// How long a failed start waits for its tasks to stop.
 const ABANDON_LIMIT: Duration = Duration::from_secs(1);
@@ -68,6 +68,7 @@ pub fn start_with_index<R: Runtime>(
 ) -> BoxFuture<'static, Result<Node<R>, StartError>> {
     Box::pin(async move {
         config.validate().map_err(StartError::Config)?;
+        let environment = Environment { disk: repair::reclaiming(environment.disk), ..environment };
         let mut has_rejoined = false;
         loop {
             has_rejoined |= rejoin::if_marked::<R>(&config, &environment).await?;
@@ -156,7 +157,7 @@ async fn bring_up<R: Runtime>(
     let to_clients = (secured.clients.as_ref(), &clients);
     let monitors = listen::to_monitors(&config, &environment, to_clients).await?;
     let served: Arc<OnceLock<Served<R>>> = Arc::default();
-    let (founding, callers, recovered) =
+    let (founding, (callers, repairs), recovered) =
         open_data(&config, (&environment, &secured), served.clone(), opened).await?;
     let (ids, is_hurried) = (founding.ids(), opened.index.is_some());
     let parts = assemble(&config, (&environment, dialer), ids, recovered, opened).await?;
@@ -171,7 +172,16 @@ async fn bring_up<R: Runtime>(
         ids,
         config.clone(),
     );
-    replica.set_quarantined(data_checks::needs_majority(&replica));
+    data_checks::check_owner(&replica)?;
+    let comparing = Comparison::open(ComparisonParts {
+        replica: replica.clone(),
+        raft: raft.clone(),
+        log: log.clone(),
+        log_store: memberships.clone(),
+        disk: environment.disk.clone(),
+        callers,
+    });
+    let comparison = comparing.await.map_err(rejoin::failed)?;
     raft.run();
     begin_memberships(&raft, memberships).await?;
     log_limit::trim(&raft, config.snapshot_catchup_entries).await?;
@@ -180,26 +190,26 @@ async fn bring_up<R: Runtime>(
     // Write the initial membership before setting `served` below. From then on, peers can request votes, and openraft
     // refuses to initialize a member that has voted.
     founding.initialize(&raft).await?;
-    // Without a quarantine, the member can win an election during the following checks.
+    // The member can win an election during the following checks.
     cluster_tasks::spawn_role_reports(&tasks, &replica, &raft, &environment);
-    if replica.members().len() == 1 && !state.cluster_history().lineage.was_forced() {
-        let alone = former_peers::check::<R>(&config, environment.disk.clone(), &callers);
-        alone.await.map_err(StartError::Failed)?;
+    if config.initial_corrupt_check && is_initialized && !is_hurried {
+        data_checks::check_data(&replica, &comparison).await?;
     }
     let member =
         Served { raft: raft.clone(), local, replica: replica.clone(), lessor: lessor.clone() };
-    let serve_peers = || assert!(served.set(member).is_ok(), "a member starts once");
-    let has_data = is_initialized && !is_hurried;
-    data_checks::check_data(&replica, has_data, (&environment, &tasks), serve_peers).await?;
+    assert!(served.set(member).is_ok(), "a member starts once");
+    repairs.report_from(comparison.clone());
     let meters: [&dyn Meter; 2] = [log.meter(), &hub];
     let pages =
         monitors.get_or_init(|| api::pages(replica.clone(), &meters, environment.observer.clone()));
     cluster_tasks::spawn(&tasks, &replica, &raft, &environment, (peers, dialer), removed.clone());
+    comparison.spawn(&tasks);
     log_limit::spawn(&tasks, &raft, &log, &config);
     if is_hurried {
         tasks.until_stop(cluster_tasks::campaign(raft.clone(), replica.clone()));
     }
-    until_known(&replica, (is_new, opened.has_rejoined), &removed, (&raft, &log)).await?;
+    until_known(&replica, (is_new, opened.has_rejoined), &removed, (&raft, &log, &comparison))
+        .await?;
     if !is_hurried {
         data_checks::defragment(&replica).await;
     }
@@ -220,7 +230,7 @@ async fn bring_up<R: Runtime>(
         reloader,
         removed,
         applier_finished,
-        callers,
+        comparison,
     })
 }
 
@@ -230,11 +240,11 @@ async fn open_data<'a, R: Runtime>(
     (environment, secured): (&'a Environment, &'a tls::MemberTls),
     served: Arc<OnceLock<Served<R>>>,
     opened: &mut Opened<R>,
-) -> Result<(Founding<'a>, Callers, Recovered<R>), StartError> {
+) -> Result<(Founding<'a>, (Callers, RepairService<R>), Recovered<R>), StartError> {
     let origin = identify::<R>(config, environment, &secured.dialer).await?;
     let mut founding = Founding::new(config, environment, &secured.dialer, origin);
     let (ids, is_founding) = (founding.ids(), founding.flag());
-    let repairs = RepairService::new(ids, served.clone());
+    let repairs = RepairService::new(ids, served.clone()).of_founder(is_founding.clone());
     let (services, serving) = ((served, repairs.clone()), (secured.peers.as_ref(), &opened.tasks));
     let callers =
         listen::to_peers::<R>(config, environment, ids, is_founding, services, serving).await?;
@@ -247,20 +257,28 @@ async fn open_data<'a, R: Runtime>(
         repairs.share_rows(&recovered.storage, &secured.dialer, config);
     }
     founding.prepare_log(&mut recovered, &callers).await?;
-    Ok((founding, callers, recovered))
+    Ok((founding, (callers, repairs), recovered))
 }
 
 /// A new member serves clients only after it has published its name through Raft. The name proves to its peers that it
 /// has run before, so they can refuse it if it later starts with an empty disk.
-/// A member that has rejoined first catches up.
+/// A member that has rejoined first catches up. A restored member first compares its data, because each member was
+/// restored by itself.
 async fn until_known<R: Runtime>(
     replica: &Replica<R>,
     (is_new, has_rejoined): (bool, bool),
     removed: &Stop,
-    (raft, log): (&Raft<R>, &wal::Log<R>),
+    (raft, log, comparison): (&Raft<R>, &wal::Log<R>, &Comparison<R>),
 ) -> Result<(), StartError> {
     let is_known = || replica.is_founded() && (!is_new || replica.is_published());
+    let is_unnamed = |member: &Member| member.id == replica.member_id() && member.name.is_empty();
+    let is_restored = replica.state().cluster_history().lineage.began_with_data()
+        && replica.members().iter().any(is_unnamed)
+        && replica.members().len() > 1;
     let known = async {
+        if is_restored {
+            R::select2(Box::pin(comparison.compared()), Box::pin(removed.stopped())).await;
+        }
         while has_rejoined && replica.read_barrier().await.is_err() {
             if removed.is_stopped() {
                 return Err(BootstrapError::Removed);
@@ -270,7 +288,7 @@ async fn until_known<R: Runtime>(
         cluster_tasks::until::<R>(is_known, removed).await
     };
     // Also wait for a WAL, storage or Raft failure, because `known` would never complete after one.
-    let failure = node::failure(raft, log, replica.state().storage());
+    let failure = node::failure(raft, (log, replica.state().storage()), comparison);
     match R::select2(Box::pin(known), Box::pin(failure)).await {
         Select2::First(known) => Ok(known?),
         Select2::Second(reason) => Err(StartError::Failed(reason)),
@@ -347,7 +365,12 @@ async fn assemble<R: Runtime>(
         return Err(BootstrapError::Removed.into());
     }
     let hub = watch_hub(&state, config, environment.observer.clone());
-    let removed = Stop::default();
+    let election_timeout = config.election_timeout();
+    let peers = Peers::<R>::new(dialer.clone(), cluster_id, election_timeout)
+        .of_member(member_id, state.clone(), environment.observer.clone())
+        .with_generations_of(&log_store);
+    let peers = peers.await.map_err(|error| StartError::Raft(error.to_string()))?;
+    let removed = peers.removed().clone();
     let tokens =
         Tokens::<R>::new(config).map_err(|error| StartError::Config(vec![error.to_string()]))?;
     let deadlines = Deadlines::<R>::new(config.lease_checkpoint_interval);
@@ -362,12 +385,6 @@ async fn assemble<R: Runtime>(
         config.warning_apply_duration,
     );
     opened.applier_finished = Some(applier.finished());
-    let election_timeout = config.election_timeout();
-    let peers = Peers::<R>::new(dialer.clone(), cluster_id, election_timeout).of_member(
-        member_id,
-        state.clone(),
-        environment.observer.clone(),
-    );
     let links = Links::new(peers.clone(), log.clone(), config).with_log_store(log_store.clone());
     let raft_config = raft::config(config)
         .validate()

@@ -138,6 +138,6 @@ async fn wait<R: Runtime>(
     outcome
 }
 
-fn failed(error: std::io::Error) -> StartError {
+pub(super) fn failed(error: std::io::Error) -> StartError {
     StartError::Failed(format!("data directory: {error}"))
 }

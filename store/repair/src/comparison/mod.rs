@@ -1,0 +1,266 @@
+//! Compares this member's data with that of all other members, all the time.
+//!
+//! `survey` asks the members, `report` answers them, and `verdict` decides. This module acts on the verdict.
+
+mod alarms;
+mod checks;
+mod report;
+mod survey;
+mod torn_tail;
+mod verdict;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex, OnceLock};
+
+use detcd_raft::log_store::LogStore;
+use detcd_raft::{MemberNode, Raft};
+use detcd_replica::evidence::{Conflict, Dispute, Findings};
+use detcd_replica::peer::Callers;
+use detcd_replica::{Exclusion, Fence, Replica};
+use detcd_runtime::stop::Stop;
+use detcd_runtime::tasks::Tasks;
+use detcd_runtime::{Disk, Runtime};
+use detcd_wal as wal;
+use openraft_rt::{Instant, Select2};
+use tokio::sync::Notify;
+
+use self::alarms::Sightings;
+use self::checks::Checks;
+use self::survey::Survey;
+use self::verdict::Verdict;
+use crate::marker::{self, Stage};
+
+/// The parts of a member that a comparison needs.
+pub struct Parts<R: Runtime> {
+    pub replica: Replica<R>,
+    pub raft: Raft<R>,
+    pub log: wal::Log<R>,
+    pub log_store: LogStore<R>,
+    pub disk: Arc<dyn Disk>,
+    pub callers: Callers,
+}
+
+pub struct Comparison<R: Runtime> {
+    member: Parts<R>,
+    /// Tells this process from another one with the same member id.
+    process: u64,
+    has_torn_tail: bool,
+    checks: Checks,
+    sightings: Mutex<Sightings>,
+    /// Notified after each survey.
+    surveyed: Notify,
+    /// Whether another survey is needed even if no entry is applied.
+    is_unsettled: AtomicBool,
+    /// The last leader that has asked for a report.
+    calling_leader: Mutex<Option<(u64, MemberNode)>>,
+    /// A member of the cluster that this lone founder has left by losing its disk.
+    former_peer: OnceLock<u64>,
+    compared: Stop,
+    ending: OnceLock<String>,
+    has_ended: Stop,
+}
+
+impl<R: Runtime> Comparison<R> {
+    /// Restores what earlier runs have found. Must be called before Raft runs.
+    pub async fn open(member: Parts<R>) -> io::Result<Arc<Self>> {
+        let disk = Arc::clone(&member.disk);
+        let names = R::blocking(move || disk.list()).await?;
+        member.replica.evidence().load(Arc::clone(&member.disk), &names).await;
+        let has_torn_tail = names.iter().any(|name| name == wal::TORN_TAIL);
+        member.replica.set_excluded(Exclusion::TornTail, has_torn_tail);
+        let comparison = Self {
+            member,
+            process: R::random_u64(),
+            has_torn_tail,
+            checks: Checks::default(),
+            sightings: Mutex::default(),
+            surveyed: Notify::new(),
+            is_unsettled: AtomicBool::new(true),
+            calling_leader: Mutex::default(),
+            former_peer: OnceLock::new(),
+            compared: Stop::default(),
+            ending: OnceLock::new(),
+            has_ended: Stop::default(),
+        };
+        comparison.fence_for_disputes();
+        Ok(Arc::new(comparison))
+    }
+
+    pub fn spawn(self: &Arc<Self>, tasks: &Tasks<R>) {
+        let this = Arc::clone(self);
+        tasks.until_stop(async move { this.run().await });
+        let this = Arc::clone(self);
+        tasks.until_stop(async move { this.keep_checked().await });
+        let this = Arc::clone(self);
+        tasks.until_stop(async move { this.keep_alarms().await });
+        let this = Arc::clone(self);
+        tasks.until_stop(async move { this.notice_former_peer().await });
+        let this = Arc::clone(self);
+        tasks.until_stop(async move { this.notice_double().await });
+        let replica = self.member.replica.clone();
+        tasks.until_stop(async move {
+            replica.state().run_checks(|| replica.evidence().suspect()).await;
+        });
+        if self.has_torn_tail {
+            let this = Arc::clone(self);
+            tasks.until_stop(async move { this.settle_torn_tail().await });
+        }
+    }
+
+    /// Fences the member until a check has shown who is right.
+    pub fn dispute(&self, members: &[u64]) {
+        let replica = &self.member.replica;
+        for id in members {
+            let generation = replica.peers().generation(*id);
+            let dispute = Dispute { conflict: Conflict::State, generation };
+            replica.evidence().change(|findings| findings.add(*id, dispute));
+        }
+        self.fence_for_disputes();
+    }
+
+    /// Waits until the member is fenced, or has agreed with all members that can tell, or with a majority.
+    pub async fn compared(&self) {
+        self.compared.stopped().await;
+    }
+
+    /// Waits until the member must stop, and returns the reason.
+    pub async fn ended(&self) -> String {
+        self.has_ended.stopped().await;
+        self.ending.get().cloned().expect("the reason is set before the signal")
+    }
+
+    fn end(&self, reason: String) {
+        self.ending.get_or_init(|| reason);
+        self.has_ended.stop();
+    }
+
+    async fn run(&self) {
+        let replica = &self.member.replica;
+        let timeout = replica.config().election_timeout();
+        if replica.is_fenced() {
+            // An opponent that is no member here must have the time to call again.
+            R::sleep(timeout).await;
+        }
+        let (mut surveyed, mut is_suspected) = (None, false);
+        while !self.has_ended.is_stopped() {
+            let (begin, index) = (R::Instant::now(), Some(replica.state().applied_index()));
+            if self.is_unsettled.swap(false, Relaxed) || is_suspected || index != surveyed {
+                surveyed = index;
+                self.judge(self.survey().await).await;
+                self.surveyed.notify_one();
+            }
+            R::sleep_until(begin + replica.heartbeat()).await;
+            let suspected =
+                R::select2(replica.evidence().suspected(), R::sleep_until(begin + timeout));
+            is_suspected = matches!(suspected.await, Select2::First(()));
+        }
+    }
+
+    async fn judge(&self, mut survey: Survey) {
+        let Parts { replica, disk, .. } = &self.member;
+        if survey.is_replaced() {
+            if crate::is_enabled(&replica.config()) {
+                marker::request(replica, disk, Stage::Suspected).await;
+            }
+            return self.end(
+                "a repair has replaced this data directory; was an old volume mounted?".into(),
+            );
+        }
+        let mut verdict = self.decide(&survey);
+        if verdict.is_outvoted {
+            // A repair would drop the writes of another history, so the logs must show that there is none.
+            self.compare_logs(&mut survey).await;
+            verdict = self.decide(&survey);
+        }
+        let fence = verdict.is_fenced.then(|| {
+            let disputes = replica.evidence().findings().disputes;
+            Fence::new(self.describe(&disputes, &survey.first_differences), verdict.is_outvoted)
+        });
+        replica.set_excluded(Exclusion::OtherHistory, verdict.is_excluded);
+        replica.set_fence(fence);
+        // The files of the disputes keep a repair from ever removing the member's data.
+        if let Err(error) = replica.evidence().store::<R>().await {
+            tracing::warn!(%error, "cannot store the result of a comparison");
+            self.is_unsettled.store(true, Relaxed);
+        } else if verdict.is_outvoted && marker::request_for_diverged(replica, disk).await {
+            return self.end("its data differs from that of the majority".into());
+        }
+        self.sight(&survey, &verdict);
+        if verdict.is_fenced || verdict.is_agreed {
+            self.compared.stop();
+        }
+        if verdict.is_fenced || !survey.is_unanimous() {
+            self.is_unsettled.store(true, Relaxed);
+        }
+    }
+
+    fn decide(&self, survey: &Survey) -> Verdict {
+        self.member.replica.evidence().change(|findings: &mut Findings| {
+            let is_current = survey.is_checked && survey.checks_wanted == findings.checks_wanted;
+            let own = verdict::Own { is_voter: survey.is_voter, is_checked: is_current };
+            let mut verdict = verdict::decide(own, &survey.opinions, findings);
+            // Its cluster has only this voter, so a majority proves nothing.
+            if let Some(peer) = self.former_peer.get() {
+                let dispute = Dispute { conflict: Conflict::History, generation: 0 };
+                findings.disputes.insert(*peer, dispute);
+                verdict.is_fenced = true;
+            }
+            verdict
+        })
+    }
+
+    fn fence_for_disputes(&self) {
+        let disputes = self.member.replica.evidence().findings().disputes;
+        if !disputes.is_empty() {
+            let reason = self.describe(&disputes, &BTreeMap::new());
+            self.member.replica.set_fence(Some(Fence::new(reason, false)));
+        }
+    }
+
+    fn describe(&self, disputes: &BTreeMap<u64, Dispute>, entries: &BTreeMap<u64, u64>) -> String {
+        let members = self.member.replica.members();
+        let describe = |(id, dispute): (&u64, &Dispute)| {
+            let known = members.iter().find(|it| it.id == *id && !it.name.is_empty());
+            let name = known.map_or_else(|| format!("member {id:x}"), |it| it.name.clone());
+            match (dispute.conflict, entries.get(id)) {
+                (Conflict::History, _) => format!("{name} has another history"),
+                (Conflict::Rows, _) => format!("{name} has other values at the same revisions"),
+                (_, Some(index)) => format!("{name} has other data from entry {index} on"),
+                (_, None) => format!("{name} has other data"),
+            }
+        };
+        disputes.iter().map(describe).collect::<Vec<_>>().join("; ")
+    }
+
+    /// A lone founder cannot tell its first start from a start after the loss of its disk. If its cluster had grown,
+    /// the other members keep calling it.
+    async fn notice_former_peer(&self) {
+        let peer = self.member.callers.former_peer().await;
+        self.former_peer.get_or_init(|| peer);
+        self.dispute(&[peer]);
+        self.member.replica.evidence().suspect();
+    }
+
+    /// Many networks do not let a member reach its own URL, so only an answer counts.
+    async fn notice_double(&self) {
+        let replica = &self.member.replica;
+        let members = replica.members();
+        let own = members.iter().find(|it| it.id == replica.member_id() && members.len() > 1);
+        let Some(peer_urls) = own.map(|it| it.peer_urls.clone()) else { return };
+        if peer_urls.iter().any(|url| replica.config().initial_advertise_peer_urls.contains(url)) {
+            return;
+        }
+        let (urls, node) = (peer_urls.join(","), MemberNode { peer_urls, awaits_vote: false });
+        let reply = self.ask(self.request(replica.member_id()), &node).await;
+        let lineage = replica.state().cluster_history().lineage.to_string();
+        if reply.is_ok_and(|it| it.process != self.process && it.lineage == lineage) {
+            self.end(format!(
+                "another process runs as this member at {urls}: this data directory is a copy of \
+                 that member's; start with an empty data directory"
+            ));
+        }
+    }
+}

@@ -1,0 +1,285 @@
+//! Asks all other members for their reports, and finds how each one's data relates to this member's.
+
+use std::collections::BTreeMap;
+
+use detcd_api::peer::report_reply::Phase;
+use detcd_api::peer::{self, LogId};
+use detcd_machine::Fingerprint;
+use detcd_raft::peers::Purpose;
+use detcd_raft::plausibility::fit_one_log;
+use detcd_raft::{MemberNode, codec};
+use detcd_replica::Member;
+use detcd_replica::evidence::Conflict;
+use detcd_runtime::Runtime;
+use detcd_state::Lineage;
+use futures_util::future::join_all;
+use tonic::{Code, Status};
+
+use super::verdict::{Opinion, Relation};
+use super::{Comparison, report};
+use crate::service::comparison_client_on;
+
+/// This member's data before it asked.
+struct Own {
+    applied: LogId,
+    term: u64,
+    lineage: Lineage,
+    generation: u64,
+    fingerprint: Option<Fingerprint>,
+}
+
+pub(super) struct Survey {
+    own: Own,
+    replies: BTreeMap<u64, (Member, peer::ReportReply)>,
+    pub(super) opinions: Vec<Opinion>,
+    pub(super) is_voter: bool,
+    /// Whether the fingerprint stems from a check that began after the request `checks_wanted`.
+    pub(super) is_checked: bool,
+    pub(super) checks_wanted: u64,
+    /// For each member with another state, the first entry that is known to differ.
+    pub(super) first_differences: BTreeMap<u64, u64>,
+}
+
+impl Survey {
+    fn replies(&self) -> impl Iterator<Item = (&Opinion, &peer::ReportReply)> {
+        self.opinions.iter().filter_map(|it| Some((it, &self.replies.get(&it.id)?.1)))
+    }
+
+    /// Whether a member with the same history knows a later generation of this member.
+    pub(super) fn is_replaced(&self) -> bool {
+        self.replies().any(|(opinion, reply)| {
+            opinion.shares_history() && reply.sender_generation > self.own.generation
+        })
+    }
+
+    /// The members that are fenced, or that have another history.
+    pub(super) fn odd_members(&self) -> impl Iterator<Item = u64> {
+        let is_odd = |opinion: &Opinion, reply: &peer::ReportReply| {
+            matches!(opinion.relation, Relation::OtherHistory { .. })
+                || (reply.is_fenced && opinion.shares_history())
+        };
+        self.replies().filter(move |(opinion, reply)| is_odd(opinion, reply)).map(|(it, _)| it.id)
+    }
+
+    pub(super) fn is_unanimous(&self) -> bool {
+        let is_final = |it: &Opinion| matches!(it.relation, Relation::Same | Relation::Unable);
+        self.is_checked && self.opinions.iter().all(is_final) && self.odd_members().next().is_none()
+    }
+}
+
+impl<R: Runtime> Comparison<R> {
+    /// A request that asks for no comparison.
+    pub(super) fn request(&self, recipient: u64) -> peer::ReportRequest {
+        let replica = &self.member.replica;
+        peer::ReportRequest {
+            cluster_id: replica.peers().cluster_id(),
+            recipient,
+            sender: replica.member_id(),
+            is_fenced: replica.is_fenced(),
+            ..Default::default()
+        }
+    }
+
+    pub(super) async fn ask(
+        &self,
+        request: peer::ReportRequest,
+        node: &MemberNode,
+    ) -> Result<peer::ReportReply, Status> {
+        let (replica, config) = (&self.member.replica, self.member.replica.config());
+        let is_slow = request.wants_barrier || request.log_from > 0;
+        let limit = 2 * if is_slow { config.request_timeout() } else { config.election_timeout() };
+        let asking = async {
+            let channel = replica.peers().channel(request.recipient, node, Purpose::Control).await;
+            let channel = channel.map_err(|error| Status::unavailable(error.to_string()))?;
+            Ok(comparison_client_on(channel).report(request).await?.into_inner())
+        };
+        R::timeout(limit, asking).await.map_err(|_| Status::deadline_exceeded("no answer"))?
+    }
+
+    pub(super) async fn survey(&self) -> Survey {
+        let (replica, state) = (&self.member.replica, self.member.replica.state());
+        let findings = replica.evidence().findings();
+        let is_checked = self.is_checked(&findings);
+        let applied = state.with_last_applied(|_, last_applied| last_applied.position);
+        let own = Own {
+            applied: codec::log_id_to_peer(codec::log_id(applied)),
+            term: replica.status().raft_term.max(applied.term),
+            lineage: state.cluster_history().lineage.clone(),
+            generation: replica.peers().own_generation(),
+            fingerprint: state.fingerprint(applied.index),
+        };
+        let (this, others): (Vec<_>, Vec<_>) =
+            replica.members().into_iter().partition(|it| it.id == replica.member_id());
+        let leader = this.iter().filter(|it| replica.leader() == Some(it.id));
+        let leader_urls: Vec<_> = leader.flat_map(|it| it.peer_urls.clone()).collect();
+        let answers = join_all(others.iter().map(|member| {
+            let (index, fingerprint) = (applied.index, own.fingerprint.map(report::to_peer));
+            let leader_urls = leader_urls.clone();
+            let request =
+                peer::ReportRequest { index, fingerprint, leader_urls, ..self.request(member.id) };
+            async move { self.ask(request, &node_of(member)).await }
+        }));
+        let answers = answers.await;
+        let mut survey = Survey {
+            is_voter: this.iter().any(|it| !it.is_learner),
+            is_checked: is_checked && own.fingerprint.is_some(),
+            checks_wanted: findings.checks_wanted,
+            own,
+            replies: BTreeMap::new(),
+            opinions: Vec::new(),
+            first_differences: BTreeMap::new(),
+        };
+        for (member, answer) in others.into_iter().zip(answers) {
+            self.add_answer(&mut survey, member, answer);
+        }
+        // Only the logs can show that such a member has the same history again.
+        if findings.disputes.values().any(|it| it.conflict == Conflict::History) {
+            self.compare_logs(&mut survey).await;
+        }
+        survey
+    }
+
+    fn add_answer(
+        &self,
+        survey: &mut Survey,
+        member: Member,
+        answer: Result<peer::ReportReply, Status>,
+    ) {
+        let state = self.member.replica.state();
+        let (id, generation) = (member.id, state.generation(member.id));
+        let relation = match &answer {
+            Ok(reply) => relation(&survey.own, reply, generation),
+            Err(status) if status.code() == Code::Unimplemented => Relation::Unable,
+            Err(_) => Relation::Silent,
+        };
+        let reply = answer.unwrap_or_default();
+        survey.opinions.push(Opinion {
+            id,
+            is_voter: !member.is_learner,
+            is_copy: reply.is_copy,
+            generation: reply.generation.max(generation),
+            relation,
+            has_same_log: false,
+        });
+        let index = survey.own.applied.index;
+        if let Relation::OtherState(_) = relation {
+            let pairs = state.fingerprints_up_to(index).into_iter().zip(&reply.earlier_values);
+            let differing = pairs.take_while(|(own, theirs)| own != *theirs).count() as u64;
+            survey.first_differences.insert(id, index.saturating_sub(differing.saturating_sub(1)));
+        }
+        survey.replies.insert(id, (member, reply));
+    }
+
+    /// Finds other histories that have the same terms at the same indexes.
+    pub(super) async fn compare_logs(&self, survey: &mut Survey) {
+        let index = survey.own.applied.index;
+        let first = self.member.log.purged().map_or(1, |purged| purged.index + 1);
+        for opinion in survey.opinions.iter_mut().filter(|it| it.shares_history()) {
+            let (member, reply) = &survey.replies[&opinion.id];
+            let index = index.min(reply.applied.map_or(0, |applied| applied.index));
+            let log_from = first.max(reply.first_index);
+            if log_from > index {
+                continue;
+            }
+            let request = peer::ReportRequest { index, log_from, ..self.request(member.id) };
+            let theirs =
+                self.ask(request, &node_of(member)).await.ok().and_then(|it| it.log_checksum);
+            match theirs.zip(self.member.log_store.checksum(log_from..=index).await) {
+                Some((theirs, own)) if theirs == own => opinion.has_same_log = true,
+                Some(_) => opinion.relation = Relation::OtherHistory { leads: reply.is_leader },
+                // The logs have changed meanwhile, so the next survey must decide.
+                None => opinion.relation = Relation::Silent,
+            }
+        }
+    }
+}
+
+fn node_of(member: &Member) -> MemberNode {
+    MemberNode { peer_urls: member.peer_urls.clone(), awaits_vote: false }
+}
+
+/// `generation` is the newest one that this member knows of the other member.
+fn relation(own: &Own, reply: &peer::ReportReply, generation: u64) -> Relation {
+    match reply.phase() {
+        Phase::Running => {}
+        Phase::UnusableData => return Relation::Silent,
+        Phase::NoData => return Relation::NoData,
+    }
+    let leads = reply.is_leader && reply.term >= own.term;
+    let lineage = Lineage::parse(&reply.lineage);
+    if !own.lineage.is_related(&lineage) || own.lineage.was_forced_since(&lineage) {
+        // The operator has chosen this member's history. The other member finds the conflict itself.
+        return match own.lineage.is_deliberate() {
+            true => Relation::Silent,
+            false => Relation::OtherHistory { leads: reply.is_leader },
+        };
+    }
+    let lacks_entries = leads && reply.last.map_or(0, |last| last.index) < own.applied.index;
+    let mut committed = [reply.applied, reply.entry].into_iter().flatten();
+    if lacks_entries || committed.any(|id| !fit_one_log(id, own.applied)) {
+        return Relation::OtherHistory { leads };
+    }
+    match own.fingerprint.zip(reply.fingerprint.map(report::from_peer)) {
+        _ if reply.generation < generation => Relation::Silent,
+        Some((own, theirs)) if own == theirs => Relation::Same,
+        // Each check has a random id, so the members have applied different entries.
+        Some((own, theirs)) if own.check != theirs.check => Relation::OtherHistory { leads },
+        Some((_, theirs)) => Relation::OtherState(theirs.value),
+        None => Relation::Undecided,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const fn id(term: u64, index: u64) -> Option<LogId> {
+        Some(LogId { term, node_id: 0, index })
+    }
+
+    fn relation_to(lineage: &str, change: impl FnOnce(&mut peer::ReportReply)) -> Relation {
+        let own = Own {
+            applied: id(3, 20).unwrap(),
+            term: 4,
+            lineage: Lineage::parse(lineage),
+            generation: 0,
+            fingerprint: Some(Fingerprint { check: 7, value: 1 }),
+        };
+        let mut reply = peer::ReportReply {
+            lineage: "0.a".into(),
+            generation: 1,
+            applied: id(3, 10),
+            last: id(3, 10),
+            ..Default::default()
+        };
+        change(&mut reply);
+        relation(&own, &reply, 1)
+    }
+
+    #[test]
+    fn committed_entries_that_fit_no_single_log_are_another_history() {
+        let other = |leads| Relation::OtherHistory { leads };
+        assert_eq!(relation_to("0.a", |_| {}), Relation::Undecided);
+        assert_eq!(relation_to("0.a", |it| it.applied = id(4, 10)), other(false));
+        let ahead = |entry| relation_to("0.a", |it| (it.applied, it.entry) = (id(5, 30), entry));
+        assert_eq!([ahead(id(3, 20)), ahead(id(5, 20))], [Relation::Undecided, other(false)]);
+        let leading = |term| relation_to("0.a", |it| (it.is_leader, it.term) = (true, term));
+        assert_eq!([leading(3), leading(4)], [Relation::Undecided, other(true)]);
+    }
+
+    #[test]
+    fn only_a_cluster_that_no_operator_chose_minds_another_lineage() {
+        assert_eq!(relation_to("0.b", |_| {}), Relation::OtherHistory { leads: false });
+        assert_eq!(["5.b", "0.a.c"].map(|own| relation_to(own, |_| {})), [Relation::Silent; 2]);
+    }
+
+    #[test]
+    fn a_replaced_directory_has_no_opinion() {
+        let with = |generation, value| {
+            let fingerprint = Some(peer::Fingerprint { check: 7, value });
+            relation_to("0.a", |it| (it.generation, it.fingerprint) = (generation, fingerprint))
+        };
+        assert_eq!([with(1, 1), with(1, 2)], [Relation::Same, Relation::OtherState(2)]);
+        assert_eq!([with(0, 1), with(0, 2)], [Relation::Silent; 2]);
+    }
+}

@@ -1,0 +1,180 @@
+//! What a member knows against its own data: the members that have other data, and whether its state is only a copy.
+//!
+//! Empty files keep this knowledge across restarts. Their names are their whole content, so each change is atomic.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use detcd_runtime::{Disk, Runtime};
+use tokio::sync::Notify;
+
+const COPY: &str = "unconfirmed-copy";
+/// The other member's id and generation follow.
+const DISPUTE: &str = "dispute-";
+
+/// How another member's data differs, from the weakest evidence to the strongest.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Conflict {
+    /// Its snapshot has other rows at revisions that this member has.
+    Rows,
+    /// It has another state after the same entry.
+    State,
+    /// It has committed other entries.
+    History,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Dispute {
+    pub conflict: Conflict,
+    /// The generation of the other member's data directory.
+    pub generation: u64,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Findings {
+    /// By the other member's id.
+    pub disputes: BTreeMap<u64, Dispute>,
+    /// Whether the state came in a snapshot, and no check has confirmed it since.
+    pub is_copy: bool,
+    /// How many checks were asked for. Equal fingerprints prove nothing until a check has begun after the last request.
+    pub checks_wanted: u64,
+}
+
+impl Findings {
+    /// Records evidence that the fingerprints may not show.
+    pub fn add(&mut self, member: u64, dispute: Dispute) {
+        let known = self.disputes.entry(member).or_insert_with(|| {
+            self.checks_wanted += 1;
+            dispute
+        });
+        known.conflict = known.conflict.max(dispute.conflict);
+    }
+
+    pub fn note_copy(&mut self) {
+        self.is_copy = true;
+        self.checks_wanted += 1;
+    }
+
+    /// A conflict of rows needs no file, because the next snapshot shows it again.
+    fn file_names(&self) -> BTreeSet<String> {
+        let lasting = self.disputes.iter().filter(|(_, it)| it.conflict > Conflict::Rows);
+        let names = lasting.map(|(id, it)| format!("{DISPUTE}{id:x}-{}", it.generation));
+        names.chain(self.is_copy.then(|| COPY.to_owned())).collect()
+    }
+
+    fn from_file_names(names: &[String]) -> Self {
+        let dispute = |name: &String| {
+            let (id, generation) = name.strip_prefix(DISPUTE)?.split_once('-')?;
+            let dispute =
+                Dispute { conflict: Conflict::State, generation: generation.parse().ok()? };
+            Some((u64::from_str_radix(id, 16).ok()?, dispute))
+        };
+        let disputes: BTreeMap<_, _> = names.iter().filter_map(dispute).collect();
+        let is_copy = names.iter().any(|name| name == COPY);
+        Self { checks_wanted: u64::from(is_copy || !disputes.is_empty()), disputes, is_copy }
+    }
+}
+
+#[derive(Debug)]
+struct Files {
+    disk: Arc<dyn Disk>,
+    /// The durable files of the findings; `None` after an interrupted change.
+    names: Option<BTreeSet<String>>,
+}
+
+fn is_own(name: &str) -> bool {
+    name == COPY || name.starts_with(DISPUTE)
+}
+
+/// Whether a data directory with these files has data that other members dispute.
+pub fn has_disputes(names: &[String]) -> bool {
+    !Findings::from_file_names(names).disputes.is_empty()
+}
+
+/// Replaces all findings in a data directory that is about to get a copy of another member's state. Blocks the thread.
+pub fn begin_copy(disk: &dyn Disk) -> io::Result<()> {
+    replace_files(disk, &[COPY.to_owned()].into())
+}
+
+fn replace_files(disk: &dyn Disk, names: &BTreeSet<String>) -> io::Result<()> {
+    names.iter().try_for_each(|name| disk.open(name, true).map(drop))?;
+    for name in disk.list()?.iter().filter(|it| is_own(it) && !names.contains(*it)) {
+        disk.remove(name)?;
+    }
+    disk.sync_dir()
+}
+
+#[derive(Debug, Default)]
+pub struct Evidence {
+    findings: Mutex<Findings>,
+    files: tokio::sync::Mutex<Option<Files>>,
+    suspicion: Notify,
+}
+
+impl Evidence {
+    fn lock(&self) -> MutexGuard<'_, Findings> {
+        self.findings.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Reads the findings from the data directory, which has the files `names`. Later findings are stored there.
+    pub async fn load(&self, disk: Arc<dyn Disk>, names: &[String]) {
+        let findings = Findings::from_file_names(names);
+        *self.files.lock().await = Some(Files { disk, names: Some(findings.file_names()) });
+        *self.lock() = findings;
+    }
+
+    pub fn findings(&self) -> Findings {
+        self.lock().clone()
+    }
+
+    /// Changes the findings in memory. [`Self::store`] makes the change durable.
+    pub fn change<T>(&self, change: impl FnOnce(&mut Findings) -> T) -> T {
+        change(&mut self.lock())
+    }
+
+    pub async fn store<R: Runtime>(&self) -> io::Result<()> {
+        let mut files = self.files.lock().await;
+        let wanted = self.lock().file_names();
+        let Some(files) = files.as_mut().filter(|it| it.names.as_ref() != Some(&wanted)) else {
+            return Ok(());
+        };
+        files.names = None;
+        let (disk, names) = (Arc::clone(&files.disk), wanted.clone());
+        R::blocking(move || replace_files(&*disk, &names)).await?;
+        files.names = Some(wanted);
+        Ok(())
+    }
+
+    /// Asks for a comparison with the other members, without waiting for the next regular one.
+    pub fn suspect(&self) {
+        self.suspicion.notify_one();
+    }
+
+    /// Waits for a call of [`Self::suspect`]. Only one task may wait.
+    pub async fn suspected(&self) {
+        self.suspicion.notified().await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn file_names_keep_all_findings_that_would_not_recur() {
+        let mut findings = Findings { is_copy: true, ..Findings::default() };
+        for (member, conflict) in [(1, Conflict::Rows), (0xab, Conflict::History)] {
+            findings.add(member, Dispute { conflict, generation: 12 });
+        }
+        let mut names: Vec<_> = findings.file_names().into_iter().collect();
+        assert_eq!(names, ["dispute-ab-12", "unconfirmed-copy"]);
+        names.extend(["dispute-", "dispute-ab-notes", "state.redb"].map(String::from));
+        let found = Findings::from_file_names(&names);
+        let dispute = Dispute { conflict: Conflict::State, generation: 12 };
+        assert_eq!((found.disputes, found.is_copy), ([(0xab, dispute)].into(), true));
+        assert_eq!(Findings::from_file_names(&[]), Findings::default());
+    }
+}
