@@ -13,7 +13,8 @@ pub(super) async fn check(
     certificate: &Certificate,
     address: &str,
 ) -> Result<(), String> {
-    let (names, addresses) = (&certificate.names.dns, &certificate.names.addresses);
+    let (names, addresses) =
+        (&certificate.extensions.names.dns, &certificate.extensions.names.addresses);
     if (names.is_empty() && addresses.is_empty()) || address.starts_with(UNIX_PREFIX) {
         return Ok(());
     }

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 
 use rustls::pki_types::CertificateRevocationListDer;
-use x509_parser::asn1_rs::FromDer as _;
-use x509_parser::revocation_list::CertificateRevocationList;
 
 use super::file::{File, FileError};
+use crate::x509::revoked_serials;
 
 /// The serial numbers of revoked certificates.
 ///
@@ -24,9 +23,8 @@ impl Revoked {
             false => file.objects("a revocation list")?,
         };
         for list in lists {
-            let list = CertificateRevocationList::from_der(&list);
-            let (_, list) = list.map_err(|_| file.error("the revocation list is malformed"))?;
-            serials.extend(list.iter_revoked_certificates().map(|one| one.raw_serial().to_vec()));
+            let listed = revoked_serials(&list);
+            serials.extend(listed.map_err(|_| file.error("the revocation list is malformed"))?);
         }
         Ok(Self(serials))
     }

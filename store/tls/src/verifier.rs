@@ -30,7 +30,7 @@ impl Verifier {
     }
 
     /// Returns the verified leaf certificate.
-    fn verify(
+    pub(super) fn verify(
         &self,
         own: &CertificateDer<'_>,
         others: &[CertificateDer<'_>],
@@ -136,8 +136,8 @@ impl ServerCertVerifier for Verifier {
         if own.is_for_host(&server_name::host(name)) {
             return Ok(ServerCertVerified::assertion());
         }
-        let addresses = own.names.addresses.iter().map(IpAddr::to_string);
-        let names = own.names.dns.iter().map(|name| name.escape_default().to_string());
+        let addresses = own.extensions.names.addresses.iter().map(IpAddr::to_string);
+        let names = own.extensions.names.dns.iter().map(|name| name.escape_default().to_string());
         let (expected, presented) = (name.to_owned(), names.chain(addresses).collect());
         Err(CertificateError::NotValidForNameContext { expected, presented }.into())
     }

@@ -2,8 +2,9 @@
 //
 //	certificates create MATRIX           renews the certificates in the JSON file, and keeps its keys
 //	certificates try MATRIX PROGRAMS     prints the verdicts of etcd and etcdctl in the folder PROGRAMS
+//	certificates vary MATRIX SEED COUNT  prints random chains and revocation lists with the verdicts of crypto/x509
 //
-// It creates files in the current folder, and listens only on Unix sockets there.
+// `try` creates files in the current folder, and listens only on Unix sockets there. `vary` uses only the keys of MATRIX.
 
 //go:debug rsa1024min=0
 package main
@@ -18,6 +19,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strconv"
 )
 
 type matrix struct {
@@ -25,6 +27,7 @@ type matrix struct {
 	Keys    map[string][]byte `json:"keys"`
 	Cases   []*testCase       `json:"cases"`
 	signers map[string]crypto.Signer
+	proofs  map[string][]byte
 }
 
 type testCase struct {
@@ -49,7 +52,7 @@ func sorted[T any](all map[string]T) iter.Seq2[string, T] {
 func check(err error) { must(0, err) }
 
 func load(path string) *matrix {
-	m := &matrix{Keys: map[string][]byte{}, signers: map[string]crypto.Signer{}}
+	m := &matrix{Keys: map[string][]byte{}, signers: map[string]crypto.Signer{}, proofs: map[string][]byte{}}
 	if content, err := os.ReadFile(path); !errors.Is(err, fs.ErrNotExist) {
 		check(json.Unmarshal(must(content, err), m))
 	}
@@ -71,7 +74,9 @@ func main() {
 		check(os.WriteFile(os.Args[2], append(must(json.MarshalIndent(m, "", " ")), '\n'), 0o644))
 	case len(os.Args) == 4 && os.Args[1] == "try":
 		load(os.Args[2]).try(os.Args[3])
+	case len(os.Args) == 5 && os.Args[1] == "vary":
+		load(os.Args[2]).vary(must(strconv.ParseUint(os.Args[3], 10, 64)), must(strconv.ParseUint(os.Args[4], 10, 64)))
 	default:
-		log.Fatal("usage: certificates create MATRIX | certificates try MATRIX PROGRAMS")
+		log.Fatal("usage: certificates create MATRIX | certificates try MATRIX PROGRAMS | certificates vary MATRIX SEED COUNT")
 	}
 }

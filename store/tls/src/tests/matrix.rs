@@ -136,3 +136,18 @@ fn a_damaged_certificate_is_refused_without_a_panic() {
         }
     }
 }
+
+#[test]
+fn a_leaf_is_trusted_by_itself_only_if_all_of_its_bytes_are_the_same() {
+    let Matrix { cases, .. } = matrix();
+    let case = cases.iter().find(|case| case.name == "trusted self-signed leaf").unwrap();
+    let now =
+        rustls::pki_types::UnixTime::since_unix_epoch(std::time::Duration::from_secs(1 << 31));
+    let is_accepted =
+        |der: &[u8]| case.verifier().verify_client_cert(&der.into(), &[], now).is_ok();
+    let intact = decoded(&case.chain[0]);
+    let [0x30, 0x81, length, content @ ..] = &intact[..] else { panic!("a length of one byte") };
+    let longer = [&[0x30, 0x81, length + 2], content, &[5, 0]].concat();
+    assert!(Certificate::parse(&longer).is_ok());
+    assert_eq!([is_accepted(&intact), is_accepted(&longer)], [true, false]);
+}

@@ -6,6 +6,7 @@ mod matrix;
 #[expect(unreachable_pub, reason = "shared with the tests of the daemon")]
 mod pki;
 mod rehearsal;
+mod varied;
 
 use std::collections::BTreeMap;
 use std::io;

@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use x509_parser::time::ASN1Time;
-
-use super::{Certificate, KnownSignatures, PrivateKey, Usage, policies};
+use super::{Certificate, KnownSignatures, PrivateKey, Time, Usage, policies};
 
 /// Limits the work that one handshake can cause, as in Go.
 const SIGNATURE_CHECKS_MAX: usize = 100;
@@ -17,9 +15,9 @@ pub(crate) enum ChainError {
     #[error("the signature of a certificate does not match the key of its CA")]
     BadSignature,
     #[error("the certificate {0:?} expired on {1}")]
-    Expired(String, ASN1Time),
+    Expired(String, Time),
     #[error("the certificate {0:?} is valid only from {1}")]
-    Premature(String, ASN1Time),
+    Premature(String, Time),
     #[error("the certificate {0:?} lacks the extended key usage {1}")]
     Usage(String, &'static str),
     #[error("the certificate {0:?} has the unknown critical extension {1}")]
@@ -53,7 +51,7 @@ pub(crate) fn verify(
     known: &KnownSignatures,
 ) -> Result<(), ChainError> {
     check_alone(leaf, now)?;
-    if trusted.iter().any(|root| root.signed == leaf.signed && root.signature == leaf.signature) {
+    if trusted.iter().any(|root| root.der == leaf.der) {
         return check_whole(&[leaf], usage);
     }
     let checks_left = SIGNATURE_CHECKS_MAX;
@@ -82,8 +80,8 @@ impl<'a> Search<'a> {
         for (issuer, is_trusted) in candidates.filter(|(one, _)| one.subject == child.issuer) {
             self.checks_left = self.checks_left.checked_sub(1).ok_or(ChainError::TooComplex)?;
             let is_same = |other: &&Certificate| {
-                (&other.subject, &other.key, &other.names)
-                    == (&issuer.subject, &issuer.key, &issuer.names)
+                (&other.subject, &other.key_info, &other.extensions.names.encoded)
+                    == (&issuer.subject, &issuer.key_info, &issuer.extensions.names.encoded)
             };
             if chain.iter().any(is_same) {
                 continue;
@@ -133,7 +131,7 @@ fn check_signature(
     issuer: &Certificate,
     known: &KnownSignatures,
 ) -> Result<(), ChainError> {
-    if issuer.is_ca == Some(false) || !issuer.may_sign_certificates {
+    if (issuer.version == 3 && !issuer.extensions.is_ca) || issuer.extensions.lacks_key_cert_sign {
         return Err(ChainError::NotCa(name(issuer)));
     }
     if !issuer.key.is_usable() {
@@ -151,10 +149,10 @@ fn check_signature(
 /// `below` counts the intermediate certificates between `issuer` and the leaf.
 fn check_position(issuer: &Certificate, below: usize, is_trusted: bool) -> Result<(), ChainError> {
     // A version 1 certificate cannot say that it is a CA, so only the operator can make it one.
-    if issuer.is_ca.is_none() && !is_trusted {
+    if !issuer.extensions.is_ca && !is_trusted {
         return Err(ChainError::NotCa(name(issuer)));
     }
-    match issuer.intermediates_max.is_some_and(|max| below > max as usize) {
+    match issuer.extensions.intermediates_max.is_some_and(|max| below as u64 > max) {
         true => Err(ChainError::TooLong(name(issuer))),
         false => Ok(()),
     }
@@ -166,9 +164,9 @@ fn check_whole(chain: &[&Certificate], usage: Usage) -> Result<(), ChainError> {
         return Err(ChainError::Usage(name(unfit), usage));
     }
     for (position, ca) in chain.iter().enumerate() {
-        let Some(constraints) = &ca.constraints else { continue };
-        let mut below = chain[..position].iter();
-        if let Some(refused) = below.find_map(|below| constraints.violation(&below.names)) {
+        let Some(constraints) = &ca.extensions.constraints else { continue };
+        let mut below = chain[..position].iter().map(|below| &below.extensions.names);
+        if let Some(refused) = below.find_map(|names| constraints.violation(names)) {
             return Err(ChainError::Constrained(name(ca), refused));
         }
     }

@@ -10,12 +10,16 @@ impl Certificate {
         let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
         match bare.parse::<IpAddr>() {
             Ok(address) => self.has_address(address),
-            Err(_) => self.names.dns.iter().any(|pattern| matches(pattern, host)),
+            Err(_) => self.extensions.names.dns.iter().any(|pattern| matches(pattern, host)),
         }
     }
 
     pub(crate) fn has_address(&self, address: IpAddr) -> bool {
-        self.names.addresses.iter().any(|own| own.to_canonical() == address.to_canonical())
+        self.extensions
+            .names
+            .addresses
+            .iter()
+            .any(|own| own.to_canonical() == address.to_canonical())
     }
 }
 

@@ -16,23 +16,25 @@ pub(super) struct Policies {
     /// The subject's policies for each of the issuer's.
     pub(super) mappings: BTreeMap<Policy, BTreeSet<Policy>>,
     /// The number of further certificates after which a policy is required.
-    pub(super) required_after: Option<u32>,
-    pub(super) no_mapping_after: Option<u32>,
-    pub(super) no_any_after: Option<u32>,
+    pub(super) required_after: Option<u64>,
+    pub(super) no_mapping_after: Option<u64>,
+    pub(super) no_any_after: Option<u64>,
 }
 
 /// `chain` starts with the leaf and ends with the trusted certificate, whose own policies do not count.
 pub(super) fn are_valid(chain: &[&Certificate]) -> bool {
     let [leaf, intermediates @ .., _] = chain else { return true };
-    let (mut optional, mut mappable, mut with_any) = (u32::MAX, u32::MAX, u32::MAX);
+    let (mut optional, mut mappable, mut with_any) = (u64::MAX, u64::MAX, u64::MAX);
     let mut expected: BTreeSet<&[u8]> = BTreeSet::from([ANY]);
+    let mut all_have_policies = true;
     for certificate in intermediates.iter().rev() {
         let (policies, is_self_issued) =
-            (&certificate.policies, certificate.issuer == certificate.subject);
+            (&certificate.extensions.policies, certificate.issuer == certificate.subject);
+        all_have_policies &= !policies.own.is_empty();
         let valid = narrowed(&expected, policies, with_any > 0 || is_self_issued);
         expected = valid.clone();
         expected.retain(|policy| !policies.mappings.contains_key(*policy));
-        for (from, to) in policies.mappings.iter().filter(|_| mappable > 0 && !valid.is_empty()) {
+        for (from, to) in policies.mappings.iter().filter(|_| mappable > 0 && all_have_policies) {
             if from == ANY || to.contains(ANY) {
                 return false;
             }
@@ -45,11 +47,11 @@ pub(super) fn are_valid(chain: &[&Certificate]) -> bool {
             (&mut mappable, policies.no_mapping_after),
             (&mut with_any, policies.no_any_after),
         ] {
-            *left = left.saturating_sub(u32::from(!is_self_issued)).min(limit.unwrap_or(u32::MAX));
+            *left = left.saturating_sub(u64::from(!is_self_issued)).min(limit.unwrap_or(u64::MAX));
         }
     }
-    let is_required = optional <= 1 || leaf.policies.required_after == Some(0);
-    !is_required || !narrowed(&expected, &leaf.policies, with_any > 0).is_empty()
+    let is_required = optional <= 1 || leaf.extensions.policies.required_after == Some(0);
+    !is_required || !narrowed(&expected, &leaf.extensions.policies, with_any > 0).is_empty()
 }
 
 /// The policies that are valid for a certificate, given those that its issuer expects.

@@ -2,22 +2,35 @@
 
 use std::ops::RangeInclusive;
 
-use aws_lc_rs::signature::{self as aws, UnparsedPublicKey, VerificationAlgorithm};
-use rsa::pkcs1::der::Decode as _;
-use rsa::traits::PublicKeyParts as _;
+use aws_lc_rs::signature::{
+    self as aws, ParsedPublicKey, UnparsedPublicKey, VerificationAlgorithm,
+};
+use rsa::pkcs1::UintRef;
+use rsa::pkcs1::der::{Decode as _, Encode as _};
 use rsa::{BigUint, RsaPublicKey};
-use x509_parser::asn1_rs::{Any, FromDer as _, Tag};
-use x509_parser::oid_registry as oids;
-use x509_parser::oid_registry::Oid;
-use x509_parser::x509::SubjectPublicKeyInfo;
 
+use super::der::{Invalid, NULL, Reader, SEQUENCE, ensure};
+use super::scheme::{ED25519, PKCS1};
+use super::signed::Algorithm;
 use super::{Hash, Scheme};
 
 /// The sizes of RSA keys that Go accepts in a handshake. The key of a trusted CA may be larger.
 pub(crate) const RSA_BITS: RangeInclusive<usize> = 1024..=8192;
 /// The sizes of RSA keys that aws-lc-rs supports.
 pub(super) const USUAL_RSA_BITS: RangeInclusive<usize> = 2048..=8192;
-const P224: Oid<'static> = x509_parser::der_parser::oid!(1.3.132.0.33);
+
+/// 1.2.840.10040.4.1.
+const DSA: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x38, 4, 1];
+/// 1.2.840.10045.2.1.
+const ECDSA: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 2, 1];
+/// 1.2.840.10045.3.1.7.
+const P256: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7];
+// The curves below 1.3.132.0.
+const P224: &[u8] = &[0x2b, 0x81, 4, 0, 33];
+const P384: &[u8] = &[0x2b, 0x81, 4, 0, 34];
+const P521: &[u8] = &[0x2b, 0x81, 4, 0, 35];
+
+const MALFORMED: &str = "its key is malformed";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Curve {
@@ -45,59 +58,68 @@ pub enum PublicKey {
 impl PublicKey {
     /// Reads a `SubjectPublicKeyInfo`, or an RSA key in the format PKCS #1.
     pub fn parse(der: &[u8]) -> Result<Self, &'static str> {
-        match SubjectPublicKeyInfo::from_der(der) {
-            Ok((_, info)) => Self::of(&info),
-            Err(_) => Self::rsa(der),
+        match Reader(der).only(SEQUENCE).map_err(|_| MALFORMED)?.is_at(SEQUENCE) {
+            true => Self::of(der),
+            false => Self::rsa(der),
         }
     }
 
-    pub(super) fn of(info: &SubjectPublicKeyInfo<'_>) -> Result<Self, &'static str> {
-        let (kind, parameters) = (&info.algorithm.algorithm, info.algorithm.parameters.as_ref());
-        let key: &[u8] = &info.subject_public_key.data;
-        if *kind == oids::OID_PKCS1_RSAENCRYPTION {
-            match parameters.map(Any::tag) {
-                Some(Tag::Null) => Self::rsa(key),
-                _ => Err("its RSA key lacks the NULL parameters"),
+    /// Reads a `SubjectPublicKeyInfo`.
+    pub(super) fn of(info: &[u8]) -> Result<Self, &'static str> {
+        let parts = Reader(info)
+            .read(SEQUENCE)
+            .and_then(|mut fields| Ok((Algorithm::read(&mut fields)?, fields.aligned_bits()?)));
+        let (Algorithm { id, parameters }, key) = parts.map_err(|_| MALFORMED)?;
+        match id {
+            ECDSA => Self::ecdsa(parameters, key),
+            ED25519 if parameters.is_empty() && key.len() == aws::ED25519_PUBLIC_KEY_LEN => {
+                Ok(Self::Ed25519(key))
             }
-        } else if *kind == oids::OID_KEY_TYPE_EC_PUBLIC_KEY {
-            Self::ecdsa(parameters, key)
-        } else if *kind != oids::OID_SIG_ED25519 {
-            Ok(Self::Unsupported)
-        } else if parameters.is_none() && key.len() == aws::ED25519_PUBLIC_KEY_LEN {
-            Ok(Self::Ed25519(key.to_vec()))
-        } else {
-            Err("its Ed25519 key is malformed")
+            ED25519 => Err("its Ed25519 key is malformed"),
+            DSA => check_dsa(parameters, &key).map(|()| Self::Unsupported).map_err(|_| MALFORMED),
+            _ if id.strip_prefix(PKCS1) != Some(&[1]) => Ok(Self::Unsupported),
+            _ if parameters == NULL => Self::rsa(&key),
+            _ => Err("its RSA key lacks the NULL parameters"),
         }
     }
 
     pub(super) fn rsa(der: &[u8]) -> Result<Self, &'static str> {
-        let key = rsa::pkcs1::RsaPublicKey::from_der(der).map_err(|_| "its key is malformed")?;
-        let bits = BigUint::from_bytes_be(key.modulus.as_bytes()).bits();
-        if BigUint::from_bytes_be(key.public_exponent.as_bytes()).bits() > 31 {
-            return Ok(Self::Unsupported);
-        }
-        Ok(Self::Rsa { der: der.to_vec(), bits })
+        let (modulus, exponent) = rsa_numbers(der).map_err(|_| MALFORMED)?;
+        // The libraries need the key without the surplus data that Go ignores.
+        let der = UintRef::new(&modulus).and_then(|modulus| {
+            rsa::pkcs1::RsaPublicKey { modulus, public_exponent: UintRef::new(&exponent)? }.to_der()
+        });
+        let bits = BigUint::from_bytes_be(&modulus).bits();
+        Ok(Self::Rsa { der: der.map_err(|_| MALFORMED)?, bits })
     }
 
-    fn ecdsa(parameters: Option<&Any<'_>>, point: &[u8]) -> Result<Self, &'static str> {
+    fn ecdsa(parameters: &[u8], point: Vec<u8>) -> Result<Self, &'static str> {
         const UNCOMPRESSED: u8 = 4;
-        let curve = match parameters.and_then(|parameters| parameters.as_oid().ok()) {
-            Some(id) if id == oids::OID_EC_P256 => Curve::P256,
-            Some(id) if id == oids::OID_NIST_EC_P384 => Curve::P384,
-            Some(id) if id == oids::OID_NIST_EC_P521 => Curve::P521,
-            Some(id) if id == P224 => return Ok(Self::Unsupported),
+        let curve = match Reader(parameters).id() {
+            Ok(P256) => Some(Curve::P256),
+            Ok(P384) => Some(Curve::P384),
+            Ok(P521) => Some(Curve::P521),
+            Ok(P224) => None,
             _ => return Err("its key does not name the curve P-256, P-384 or P-521"),
         };
-        if point.first() != Some(&UNCOMPRESSED) {
+        let [UNCOMPRESSED, coordinates @ ..] = &point[..] else {
             return Err("its key is a compressed point");
+        };
+        let is_on = |curve| {
+            for_ecdsa(curve, Scheme::EcdsaFixed)
+                .is_some_and(|algorithm| ParsedPublicKey::new(algorithm, &point).is_ok())
+        };
+        match curve {
+            Some(curve) if is_on(curve) => Ok(Self::Ecdsa { curve, point }),
+            None if is_on_p224(coordinates) => Ok(Self::Unsupported),
+            _ => Err("its key is not a point of its curve"),
         }
-        Ok(Self::Ecdsa { curve, point: point.to_vec() })
     }
 
     /// Whether this key can verify any signature.
     pub fn is_usable(&self) -> bool {
         match self {
-            Self::Rsa { bits, .. } => bits >= RSA_BITS.start(),
+            Self::Rsa { der, bits } => bits >= RSA_BITS.start() && has_usable_exponent(der),
             Self::Ecdsa { .. } | Self::Ed25519(_) => true,
             Self::Unsupported => false,
         }
@@ -105,6 +127,7 @@ impl PublicKey {
 
     pub fn verifies(&self, scheme: Scheme, message: &[u8], signature: &[u8]) -> bool {
         let (algorithm, key): (Option<&'static dyn VerificationAlgorithm>, _) = match self {
+            _ if !self.is_usable() => return false,
             Self::Rsa { der, bits } if USUAL_RSA_BITS.contains(bits) => (for_rsa(scheme), der),
             Self::Rsa { der, .. } => {
                 return verify_unusual_rsa(der, scheme, message, signature).is_some();
@@ -117,6 +140,37 @@ impl PublicKey {
             UnparsedPublicKey::new(algorithm, key).verify(message, signature).is_ok()
         })
     }
+}
+
+/// Returns the modulus and the exponent, which must fit into an `int` of Go.
+fn rsa_numbers(der: &[u8]) -> Result<(Vec<u8>, Vec<u8>), Invalid> {
+    let mut fields = Reader(der).read(SEQUENCE)?;
+    let (modulus, exponent) = (fields.positive_number()?, fields.positive_number()?);
+    ensure(BigUint::from_bytes_be(&exponent).bits() < 64).map(|()| (modulus, exponent))
+}
+
+fn has_usable_exponent(der: &[u8]) -> bool {
+    rsa::pkcs1::RsaPublicKey::from_der(der).is_ok_and(|key| {
+        (2..=31).contains(&BigUint::from_bytes_be(key.public_exponent.as_bytes()).bits())
+    })
+}
+
+fn check_dsa(parameters: &[u8], key: &[u8]) -> Result<(), Invalid> {
+    let mut group = Reader(parameters).read(SEQUENCE)?;
+    for _ in ["p", "q", "g"] {
+        group.positive_number()?;
+    }
+    Reader(key).positive_number().map(drop)
+}
+
+/// aws-lc-rs lacks this curve, but Go refuses a whole chain for one invalid key. The equation is y² = x³ - 3x + b.
+fn is_on_p224(coordinates: &[u8]) -> bool {
+    const B: &[u8; 28] = b"\xb4\x05\x0a\x85\x0c\x04\xb3\xab\xf5\x41\x32\x56\x50\x44\
+                           \xb0\xb7\xd7\xbf\xd8\xba\x27\x0b\x39\x43\x23\x55\xff\xb4";
+    let ([x, y], []) = coordinates.as_chunks::<28>() else { return false };
+    let [x, y, b] = [x, y, B].map(|bytes| BigUint::from_bytes_be(bytes));
+    let prime = (BigUint::from(u128::MAX) << 96) + 1_u8;
+    x < prime && y < prime && (&y * &y + &x * 3_u8) % &prime == (&x * &x * &x + b) % &prime
 }
 
 fn for_rsa(scheme: Scheme) -> Option<&'static dyn VerificationAlgorithm> {
@@ -154,9 +208,6 @@ fn verify_unusual_rsa(der: &[u8], scheme: Scheme, message: &[u8], signature: &[u
     let [modulus, exponent] =
         [parts.modulus, parts.public_exponent].map(|part| BigUint::from_bytes_be(part.as_bytes()));
     let key = RsaPublicKey::new_with_max_size(modulus, exponent, usize::MAX).ok()?;
-    if key.n().bits() < *RSA_BITS.start() {
-        return None;
-    }
     match scheme {
         Scheme::Pkcs1(hash) => key.verify(hash.pkcs1(), hash.digest(message).as_ref(), signature),
         Scheme::Pss(hash) => key.verify(hash.pss(), hash.digest(message).as_ref(), signature),
