@@ -16,6 +16,7 @@ pub(super) fn read(
     now: Duration,
 ) -> Result<CertifiedKey, FileError> {
     let private = private_key(key)?;
+    private.warn_if_timing_leaks(key.path());
     let chain = certificates.objects::<CertificateDer<'static>>("a certificate")?;
     let (own, identity) = paired(chain, private).map_err(|problem| match problem {
         PairError::Mismatch => key.error(format!(

@@ -76,6 +76,9 @@ impl Keys {
         if keys.can_sign() && keys.sign(b"").is_none() {
             return Err(KeyError::Unusable("private", format!("it is too short for {method}")));
         }
+        if let Self::Pair { private: Some(key), .. } = &keys {
+            key.warn_if_timing_leaks("the priv-key of --auth-token");
+        }
         Ok(keys)
     }
 

@@ -166,6 +166,18 @@ fn tampered_or_wrongly_signed_tokens_are_refused() {
 }
 
 #[test]
+fn only_a_short_private_rsa_key_causes_a_warning() {
+    let _counting = sim::log::count_warnings();
+    tokens("RS256", "", "rsa.key").unwrap();
+    tokens("RS256", "rsa-1024-pkcs1.pub", "").unwrap();
+    assert_eq!(sim::log::warnings().len(), 0);
+    tokens("RS256", "", "rsa-1024.key").unwrap();
+    let warning = sim::log::warnings().into_keys().collect::<String>();
+    assert!(warning.starts_with("the priv-key of --auth-token: "), "{warning}");
+    assert!(warning.contains("RUSTSEC-2023-0071"), "{warning}");
+}
+
+#[test]
 fn e74_keys_that_do_not_fit_are_refused_when_the_member_starts() {
     let refused =
         |method, public, private| tokens(method, public, private).unwrap_err().to_string();
