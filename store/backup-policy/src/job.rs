@@ -13,6 +13,8 @@ pub(crate) const RETRY_PAUSE: Duration = Duration::from_secs(60);
 /// How often the schedule reads the wall clock. One long sleep would end at the wrong time if the machine is suspended
 /// or its clock is adjusted.
 const CLOCK_PAUSE: Duration = Duration::from_secs(1);
+/// How many names a snapshot tries. Each overlapping job can take one.
+const NAMES_MAX: usize = 30;
 
 #[derive(Debug, Clone)]
 pub struct Job {
@@ -61,23 +63,25 @@ impl Job {
         // retention delete all older backups.
         if let Some(period) = self.every {
             let end = period_end(now::<R>(), period);
-            if existing
-                .iter()
-                .any(|old| old.label == self.label && period_end(old.time, period) == end)
-            {
-                return Ok(());
+            let is_current =
+                |old: &Backup| old.label == self.label && period_end(old.time, period) == end;
+            for old in existing.iter().rev() {
+                if is_current(old) && is_good(site, old).await {
+                    return Ok(());
+                }
             }
         }
         let (backup, revision) = self.receive::<R, _>(site, &scratch).await?;
-        site.store(&scratch, &backup).await?;
-        site.say(&format!("saved and verified {backup}, revision {revision}"));
-        // If an expired backup cannot be removed, still remove the remaining ones, and then return the first error.
-        let mut outcome = Ok(());
-        for old in self.retention.expired(existing, &backup) {
-            let removed = site.remove(&old).await.inspect(|()| site.say(&format!("removed {old}")));
-            outcome = outcome.and(removed);
+        let backup = store::<R, _>(site, &scratch, backup, revision).await?;
+        let expired = self.retention.expired(existing, &backup, self.every);
+        let Some(period) = self.every else { return remove(site, &expired).await };
+        // A removal that fails or hangs must not hold up the next backups.
+        let limit = period.max(RETRY_PAUSE);
+        let late = |_| Err(format!("removing old backups took longer than {limit:?}"));
+        if let Err(problem) = R::timeout(limit, remove(site, &expired)).await.unwrap_or_else(late) {
+            site.warn(&format!("{problem}; trying again after the next backup"));
         }
-        outcome
+        Ok(())
     }
 
     /// Receives a snapshot of the first endpoint that is up to date. Returns its name and its revision.
@@ -104,6 +108,39 @@ impl Job {
         }
         Err(format!("cannot get a snapshot: {}", problems.join("; ")))
     }
+}
+
+/// A damaged or unreadable file does not count as the backup of its period.
+pub(crate) async fn is_good(site: &impl Site, backup: &Backup) -> bool {
+    matches!(site.examine(backup).await, Ok(None | Some(Ok(_))))
+}
+
+/// Stores a snapshot under the first free name from `backup` on. Changes fit only their own snapshot, so it must not
+/// replace that of another job.
+pub(crate) async fn store<R: Runtime, S: Site>(
+    site: &S,
+    from: &S::Scratch,
+    mut backup: Backup,
+    revision: i64,
+) -> Result<Backup, String> {
+    for _ in 0..NAMES_MAX {
+        if site.store_if_free(from, &backup).await? {
+            site.say(&format!("saved and verified {backup}, revision {revision}"));
+            return Ok(backup);
+        }
+        backup = Backup::next::<R>(&backup.label).await;
+    }
+    Err(format!("the {NAMES_MAX} names before {backup} are taken; give each job its own --label"))
+}
+
+/// If a backup cannot be removed, still removes the remaining ones, and then returns the first error.
+pub(crate) async fn remove(site: &impl Site, backups: &[Backup]) -> Result<(), String> {
+    let mut outcome = Ok(());
+    for old in backups {
+        let removed = site.remove(old).await.inspect(|()| site.say(&format!("removed {old}")));
+        outcome = outcome.and(removed);
+    }
+    outcome
 }
 
 /// Returns the cluster's revision before the download.

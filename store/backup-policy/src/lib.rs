@@ -12,4 +12,4 @@ mod site;
 pub use self::backup::{Backup, is_plain, parse_label};
 pub use self::job::Job;
 pub use self::retention::Retention;
-pub use self::site::{Outcome, Site};
+pub use self::site::{Examined, Outcome, Site};

@@ -3,13 +3,17 @@
 use detcd_api::etcdserverpb::{RangeRequest, RangeResponse};
 
 use crate::Backup;
+use crate::changes::Summary;
+
+/// What a stored snapshot holds, or how it is damaged.
+pub type Examined = Result<Summary, String>;
 
 /// A future whose error is a sentence for the operator.
 pub trait Outcome<T>: Future<Output = Result<T, String>> + Send {}
 
 impl<T, F: Future<Output = Result<T, String>> + Send> Outcome<T> for F {}
 
-/// Any call may fail, and its future may be dropped.
+/// Any call may fail, and its future may be dropped. Other jobs may use the same place at the same time.
 pub trait Site: Sync {
     /// Identifies one endpoint.
     type Member: Send + Sync;
@@ -29,6 +33,17 @@ pub trait Site: Sync {
     fn list(&self) -> impl Outcome<Vec<Backup>>;
     /// Makes the snapshot in `from` a durable backup.
     fn store(&self, from: &Self::Scratch, backup: &Backup) -> impl Outcome<()>;
+    /// Like [`Self::store`], but changes nothing and returns `false` if the name is taken.
+    /// The default suits a place that cannot tell.
+    fn store_if_free(&self, from: &Self::Scratch, backup: &Backup) -> impl Outcome<bool> {
+        async move { self.store(from, backup).await.map(|()| true) }
+    }
+    /// Reads a backup. A job asks every few seconds, so remember the result while the file stays the same.
+    /// With the default, `None`, the job trusts the names.
+    fn examine(&self, _backup: &Backup) -> impl Outcome<Option<Examined>> {
+        async { Ok(None) }
+    }
+    /// Succeeds if another job has removed the backup.
     fn remove(&self, backup: &Backup) -> impl Outcome<()>;
 
     fn say(&self, result: &str);

@@ -1,4 +1,4 @@
-//! Tells which moments can be restored, and from which files.
+//! Tells from the names of good files which moments they restore. A [`super::Survey`] finds the good ones.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -7,9 +7,9 @@ use super::{Chain, FileName, Time};
 use crate::Backup;
 
 /// A longer time in which the cluster's state is unknown is a gap.
-const UNKNOWN_MAX: Duration = Duration::from_secs(5);
+pub(super) const UNKNOWN_MAX: Duration = Duration::from_secs(5);
 /// The job may run on another machine, whose clock differs a little.
-const SKEW_MAX: Duration = Duration::from_secs(60);
+pub(super) const SKEW_MAX: Duration = Duration::from_secs(60);
 const HINT: &str = "`detcd backup list` shows what can be restored";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub enum Moment {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Route {
     pub backup: Backup,
-    /// The last file may reach beyond `revision`.
+    /// The last file may reach beyond `revision`. Empty if the moment is that of a snapshot without changes.
     pub files: Vec<FileName>,
     pub revision: i64,
     /// The time at which the leases and users were read.
@@ -32,26 +32,52 @@ pub struct Route {
     pub is_in_gap: bool,
 }
 
-/// The chains of one label, oldest first.
+/// The chains of one label, oldest first. A backup may have several.
 #[derive(Debug, Clone)]
 pub struct Catalog(pub Vec<Chain>);
 
 impl Catalog {
     /// The revisions that can be restored, in the order in which the cluster had them.
     pub fn revisions(&self) -> Vec<RangeInclusive<i64>> {
-        let mut ranges: Vec<RangeInclusive<i64>> = Vec::new();
-        let mut previous = None;
-        for chain in &self.0 {
-            let Some(next) = chain.revisions() else { continue };
-            let rewinds = previous.replace(chain).is_some_and(|earlier| chain.rewinds(earlier));
-            match ranges.last_mut() {
-                Some(last) if !rewinds && *next.start() <= last.end() + 1 => {
-                    *last = *last.start()..=*last.end().max(next.end());
-                }
-                _ => ranges.push(next),
-            }
+        let mut ranges = self.spans();
+        for twice in self.ambiguous() {
+            let around = |it: RangeInclusive<i64>| {
+                let (start, end) = it.into_inner();
+                [start..=end.min(twice.start() - 1), start.max(twice.end() + 1)..=end]
+            };
+            ranges = ranges.into_iter().flat_map(around).filter(|it| !it.is_empty()).collect();
         }
         ranges
+    }
+
+    /// The revisions that the cluster had twice, so that only a time can select them.
+    pub fn ambiguous(&self) -> Vec<RangeInclusive<i64>> {
+        let (spans, mut shared) = (self.spans(), Vec::new());
+        for (place, one) in spans.iter().enumerate() {
+            let with =
+                |it: &RangeInclusive<i64>| *one.start().max(it.start())..=*one.end().min(it.end());
+            shared.extend(spans[..place].iter().map(with).filter(|it| !it.is_empty()));
+        }
+        joined(shared)
+    }
+
+    /// The stored revisions of each history, one history after the other.
+    pub(super) fn spans(&self) -> Vec<RangeInclusive<i64>> {
+        let mut histories: Vec<Vec<&Chain>> = Vec::new();
+        for chain in self.0.iter().filter(|chain| !chain.files.is_empty()) {
+            match histories.last_mut() {
+                Some(history)
+                    if history.iter().rev().any(|it| chain.continues(it))
+                        || !history.iter().any(|it| chain.rewinds(it)) =>
+                {
+                    history.push(chain);
+                }
+                _ => histories.push(vec![chain]),
+            }
+        }
+        let ranges =
+            |history: Vec<&Chain>| history.into_iter().filter_map(Chain::revisions).collect();
+        histories.into_iter().map(ranges).flat_map(joined).collect()
     }
 
     /// The times that can be restored, in order.
@@ -72,7 +98,7 @@ impl Catalog {
 
     /// The revisions that are missing between the restorable ones.
     pub fn gaps(&self) -> Vec<RangeInclusive<i64>> {
-        let ranges = self.revisions();
+        let ranges = self.spans();
         let between = ranges.windows(2).map(|pair| pair[0].end() + 1..=pair[1].start() - 1);
         between.filter(|gap| !gap.is_empty()).collect()
     }
@@ -81,9 +107,7 @@ impl Catalog {
     pub fn check_dates(&self, now: Time) -> Result<(), String> {
         for Chain { backup, files, .. } in &self.0 {
             if files.first().is_some_and(|first| first.time.since(now) > SKEW_MAX) {
-                return Err(format!(
-                    "{backup} is dated in the future; check the clock, or move that backup away"
-                ));
+                return Err(in_future(backup));
             }
         }
         Ok(())
@@ -125,7 +149,7 @@ impl Catalog {
     fn route_to_revision(&self, revision: i64) -> Result<Route, String> {
         let has_it = |chain: &&Chain| chain.revisions().is_some_and(|it| it.contains(&revision));
         let holders: Vec<&Chain> = self.0.iter().filter(has_it).collect();
-        if self.revisions().iter().filter(|range| range.contains(&revision)).count() > 1
+        if self.ambiguous().iter().any(|range| range.contains(&revision))
             && let [first, .., last] = holders[..]
         {
             return Err(format!(
@@ -137,7 +161,7 @@ impl Catalog {
             route(chain, chain.files.partition_point(|it| it.revision <= revision) - 1, revision)
         });
         routes.max_by_key(|route| route.time).ok_or_else(|| {
-            format!("revision {revision} is not stored{}", neighbours(&self.revisions(), revision))
+            format!("revision {revision} is not stored{}", neighbours(&self.spans(), revision))
         })
     }
 
@@ -191,6 +215,23 @@ impl Catalog {
             None => Ok(route(chain, chain.files.len() - 1, revision)),
         }
     }
+}
+
+pub(super) fn in_future(backup: &Backup) -> String {
+    format!("{backup} is dated in the future; check the clock, or move that backup away")
+}
+
+/// Sorts the ranges, and joins those that overlap or touch.
+fn joined(mut ranges: Vec<RangeInclusive<i64>>) -> Vec<RangeInclusive<i64>> {
+    ranges.sort_by_key(|range| *range.start());
+    ranges.dedup_by(|next, last| {
+        let touches = *next.start() <= last.end() + 1;
+        if touches {
+            *last = *last.start()..=*last.end().max(next.end());
+        }
+        touches
+    });
+    ranges
 }
 
 /// `place` is the last file that counts as a whole.
@@ -285,7 +326,34 @@ mod tests {
         assert_eq!(overlap.route(Moment::Latest).unwrap().revision, 9);
         let rewound = Catalog(vec![old, chain(&[(30, 7, 0)])]);
         assert!(rewound.route(Moment::Revision(7)).unwrap_err().contains("twice"));
+        assert_eq!((rewound.revisions(), rewound.ambiguous()), (vec![5..=6, 8..=9], vec![7..=7]));
         assert_eq!(rewound.route(Moment::Latest).unwrap().revision, 7);
+    }
+
+    #[test]
+    fn a_second_job_whose_clock_is_ahead_starts_no_other_history() {
+        let first = chain(&[(1, 5, 0), (9, 20, 8), (30, 40, 29)]);
+        let catalog = Catalog(vec![first, chain(&[(10, 15, 0), (12, 18, 11)])]);
+        assert_eq!(catalog.revisions(), [5..=40]);
+        assert_eq!(catalog.route(Moment::Latest).unwrap().revision, 40);
+    }
+
+    #[test]
+    fn a_slow_snapshot_closes_a_gap_before_a_faster_one() {
+        let mut slow = chain(&[(3, 6, 0), (21, 30, 20)]);
+        slow.backup.time += Duration::from_secs(17);
+        let catalog = Catalog(vec![chain(&[(1, 5, 0), (2, 6, 1)]), chain(&[(9, 20, 0)]), slow]);
+        assert_eq!((catalog.revisions(), catalog.gaps()), (vec![5..=30], vec![]));
+    }
+
+    #[test]
+    fn a_shorter_branch_keeps_the_times_that_only_it_has() {
+        let steady = chain(&[(1, 5, 0), (2, 6, 1), (20, 7, 19)]);
+        let interrupted = chain(&[(1, 5, 0), (2, 6, 1), (40, 9, 2)]);
+        let late = chain(&[(1, 5, 0), (2, 6, 1), (3, 6, 2)]);
+        let names = [&steady.files[..], &interrupted.files[2..], &late.files[2..]].concat();
+        let catalog = Catalog(Chain::branches(&steady.backup, names));
+        assert_eq!((catalog.0.len(), at(&catalog, 10), at(&catalog, 40)), (2, Some(6), Some(9)));
     }
 
     #[test]

@@ -1,10 +1,12 @@
 //! The files of changes that follow one snapshot.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
-use super::{FileName, Time};
+use super::catalog::SKEW_MAX;
+use super::{Catalog, FileName, Time};
 use crate::Backup;
 
 #[derive(Debug, Clone)]
@@ -19,21 +21,46 @@ pub struct Chain {
 impl Chain {
     /// A file has two successors if a write of a killed recorder arrives late, or if two recorders run. Both are true
     /// records, so the chain follows the branch that reaches furthest.
-    pub fn new(backup: Backup, mut names: Vec<FileName>) -> Self {
+    pub fn new(backup: Backup, names: Vec<FileName>) -> Self {
+        Self::branches(&backup, names).pop().expect("a backup has a chain")
+    }
+
+    /// Like [`Self::new`], whose chain comes last. The other branches come before it if they add moments, because one
+    /// recorder may have observed a time that the other has missed.
+    pub(super) fn branches(backup: &Backup, mut names: Vec<FileName>) -> Vec<Self> {
         names.sort_by_key(|name| (name.revision, name.time));
         let (mut reachable, mut predecessors) = (BTreeMap::new(), vec![None; names.len()]);
-        let mut last = None;
+        let mut ends = BTreeSet::new();
         for (place, name) in names.iter().enumerate() {
             predecessors[place] = reachable.get(&name.previous).copied();
-            if name.previous == 0 || predecessors[place].is_some() {
+            if name.is_first() || predecessors[place].is_some() {
                 reachable.insert(name.checksum, place);
-                last = Some(place);
+                predecessors[place].inspect(|previous| _ = ends.remove(previous));
+                ends.insert(place);
             }
         }
-        let mut files: Vec<_> =
-            successors(last, |it| predecessors[*it]).map(|it| names[it]).collect();
-        files.reverse();
-        Self { backup, is_cut: files.last() != names.last(), files }
+        let up_to = |end| {
+            let mut files: Vec<_> =
+                successors(end, |it: &usize| predecessors[*it]).map(|it| names[it]).collect();
+            files.reverse();
+            Self { backup: backup.clone(), files, is_cut: false }
+        };
+        let main = up_to(ends.pop_last());
+        let mut kept = Catalog(vec![Self { is_cut: main.files.last() != names.last(), ..main }]);
+        let mut times = Vec::new();
+        for branch in ends.into_iter().rev().map(|end| up_to(Some(end))) {
+            if times.is_empty() {
+                times = kept.times();
+            }
+            let is_known =
+                |(start, end)| times.iter().any(|it| it.contains(&start) && it.contains(&end));
+            let has_own_start = kept.0.iter().all(|it| it.files.first() != branch.files.first());
+            if has_own_start || !branch.known_times().all(is_known) {
+                kept.0.insert(0, branch);
+                times.clear();
+            }
+        }
+        kept.0
     }
 
     /// Describes the loss if a file is missing.
@@ -72,7 +99,13 @@ impl Chain {
     /// Whether the cluster's revision went back between `earlier` and this chain, as after a restore without a bump.
     pub(super) fn rewinds(&self, earlier: &Self) -> bool {
         let Some(first) = self.files.first() else { return false };
-        let mut dated = earlier.files.first().into_iter().chain(earlier.marks());
-        dated.any(|name| name.time <= first.time && name.revision > first.revision)
+        // A history that a restore has ended does not grow any more. If it did, two jobs with two clocks have seen one.
+        let has_grown = earlier.files.last().is_some_and(|last| last.time > first.time);
+        let skew = if has_grown { SKEW_MAX } else { Duration::ZERO };
+        let is_before =
+            |name: &FileName| name.time <= first.time && first.time.since(name.time) >= skew;
+        let before = &earlier.files[..earlier.files.partition_point(is_before)];
+        let dated = before.iter().rfind(|name| name.is_mark()).or(before.first());
+        dated.is_some_and(|name| name.revision > first.revision)
     }
 }

@@ -79,6 +79,14 @@ impl FileName {
         self.unchanged_until.is_some()
     }
 
+    pub(super) fn is_first(&self) -> bool {
+        self.previous == 0
+    }
+
+    pub(super) fn misfit(self, backup: &Backup) -> String {
+        format!("the file {self} does not continue {backup}")
+    }
+
     /// Sets the checksum. It also covers the names, so a file cannot pass for another one.
     pub(super) fn sealed(self, backup: &Backup, content: &[u8]) -> Self {
         let names = format!("{backup}/{}", Self { checksum: 0, ..self });
@@ -128,6 +136,20 @@ pub(super) struct Changes {
     pub(super) users: Option<Users>,
     #[prost(message, required, tag = 7)]
     pub(super) state: State,
+}
+
+impl Changes {
+    /// Whether the events are exactly the revisions after `revision`, up to that of `name`.
+    pub(super) fn lead(&self, revision: i64, name: FileName) -> bool {
+        let mut last = revision;
+        for event in self.events.chunk_by(|one, next| one.mod_revision == next.mod_revision) {
+            if event[0].mod_revision.checked_sub(last) != Some(1) {
+                return false;
+            }
+            last += 1;
+        }
+        last == name.revision
+    }
 }
 
 /// The entries of a snapshot's buckets for authentication.

@@ -17,8 +17,8 @@ use crate::Backup;
 
 const PROBE_PAUSE: Duration = Duration::from_secs(1);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
-/// An idle cluster gets a mark this often, which shows that it was observed.
-const IDLE_PAUSE: Duration = Duration::from_secs(60);
+/// An idle cluster gets a mark this often. Only the marks tell it from a cluster whose job is dead.
+const IDLE_PAUSE: Duration = Duration::from_secs(5);
 /// A revision that took longer to read may have been outdated for too long to stand for a time.
 const DELAY_MAX: Duration = Duration::from_secs(2);
 /// The time limit of a call. It grows with each timeout, so a silent member is left soon but a slow cluster is recorded.
@@ -43,6 +43,7 @@ impl Progress {
 
 pub(super) struct Recorder {
     pub(super) backup: Backup,
+    pub(super) first: FileName,
     pub(super) last: FileName,
     pub(super) progress: Progress,
     /// The content of `last`, until it is stored. Repeating a write with the same bytes is harmless.
@@ -63,15 +64,16 @@ impl Recorder {
     pub(super) fn begin(backup: Backup, time: Time, summary: Summary) -> Self {
         let Summary { revision, state, leases, .. } = summary;
         let first = FileName { time, revision, ..FileName::default() };
-        let mut recorder = Self::after(backup, first, state.clone());
+        let mut recorder = Self::after(backup, first, first, state.clone());
         recorder.append(first, Changes { state, ..lease_changes(None, &leases) });
-        Self { leases: Some(leases), ..recorder }
+        Self { first: recorder.last, leases: Some(leases), ..recorder }
     }
 
     /// Continues after the file `last`, which ends with `state`.
-    pub(super) fn after(backup: Backup, last: FileName, state: State) -> Self {
+    pub(super) fn after(backup: Backup, first: FileName, last: FileName, state: State) -> Self {
         Self {
             backup,
+            first,
             last,
             progress: Progress::default(),
             unwritten: None,

@@ -25,7 +25,6 @@ pub struct Replay<'a> {
 }
 
 /// The state besides the keys.
-#[derive(Default)]
 pub(super) struct Metadata {
     pub(super) leases: Leases,
     /// `None` if they are those of the snapshot.
@@ -46,23 +45,20 @@ impl Replay<'_> {
             };
             take(place, row)
         };
-        let mut last = Revision { main: self.snapshot_rows(&mut take)?, sub: 0 };
-        let (mut metadata, mut ttls) = (Metadata::default(), Leases::new());
+        let (main, leases) = self.snapshot_rows(&mut take)?;
+        let mut last = Revision { main, sub: 0 };
+        let (mut metadata, mut ttls) = (Metadata { leases, users: None }, Leases::new());
         for name in files {
             let changes = name.decode(backup, (self.read)(*name)?)?;
-            let misfit = || format!("the file {name} does not continue {backup}");
-            for (number, event) in changes.events.iter().enumerate() {
-                last = match event.mod_revision.checked_sub(last.main) {
-                    Some(0) if number > 0 => Revision { sub: last.sub + 1, ..last },
-                    Some(1) => Revision { main: last.main + 1, sub: 0 },
-                    _ => return Err(misfit()),
-                };
+            if !changes.lead(last.main, *name) {
+                return Err(name.misfit(backup));
+            }
+            for event in &changes.events {
+                let sub = if event.mod_revision == last.main { last.sub + 1 } else { 0 };
+                last = Revision { main: event.mod_revision, sub };
                 if last.main <= *revision {
                     take(last, row(event))?;
                 }
-            }
-            if last.main != name.revision {
-                return Err(misfit());
             }
             ttls.extend(changes.used.iter().chain(&changes.granted).map(|it| (it.id, it.ttl)));
             if name.revision <= *revision {
@@ -76,12 +72,13 @@ impl Replay<'_> {
         Ok(metadata)
     }
 
-    /// Returns the snapshot's revision.
-    fn snapshot_rows(&self, take: Take<'_>) -> Result<i64, String> {
+    /// Returns the snapshot's revision and leases.
+    fn snapshot_rows(&self, take: Take<'_>) -> Result<(i64, Leases), String> {
         let state = SnapshotContent::open(self.snapshot).and_then(|content| {
             content.state_with_rows(&mut |place, row| take(place, row).map_err(ImportError::Taken))
         });
-        state.map(|state| state.revision).map_err(|error| error.to_string())
+        let state = state.map_err(|error| error.to_string())?;
+        Ok((state.revision, state.leases.iter().map(|&(id, ttl, _)| (id, ttl)).collect()))
     }
 }
 

@@ -2,23 +2,25 @@
 
 use std::convert::Infallible;
 use std::marker::PhantomData;
-use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use detcd_runtime::Runtime;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Either, select};
 
+use super::contents::Contents;
 use super::recorder::{Progress, Recorder};
+use super::site::Stored;
 use super::{Catalog, Chain, ChangeSite, FileName, Time};
 use crate::backup::now;
-use crate::job::{RETRY_PAUSE, period_end};
+use crate::job::{RETRY_PAUSE, is_good, period_end, remove, store};
 use crate::{Backup, Job};
 
 const POLL: Duration = Duration::from_millis(200);
-const REMOVAL_POLL: Duration = Duration::from_secs(10);
+const LOSS_POLL: Duration = Duration::from_secs(10);
 const RESUME_PAUSE: Duration = Duration::from_secs(1);
 /// A new chain starts anyway if the old one makes no progress for this long.
 const STALL_MAX: Duration = Duration::from_secs(60);
@@ -30,23 +32,89 @@ impl Job {
     /// Like [`Self::run`], but also stores the changes between the snapshots. Returns only if the job has no schedule.
     pub async fn run_with_changes<R: Runtime>(&self, site: &impl ChangeSite) -> Result<(), String> {
         let period = self.every.ok_or("storing changes needs a schedule")?;
-        let mut recorder = None;
+        let errand = Mutex::default();
+        let shifts = async {
+            let mut recorder = None;
+            loop {
+                let (recording, has_ended, is_closing, runtime) = Default::default();
+                let shift = Shift::<R, _> {
+                    job: self,
+                    site,
+                    period,
+                    recording,
+                    has_ended,
+                    is_closing,
+                    errand: &errand,
+                    runtime,
+                };
+                let both = select(shift.record(recorder).boxed(), shift.successor().boxed());
+                let Either::Right((next, _)) = both.await;
+                recorder = Some(next);
+            }
+        };
+        // Retention runs beside the shifts, so that a removal that hangs holds up no snapshot.
+        select(shifts.boxed(), self.retain::<R>(site, &errand).boxed()).await.factor_first().0
+    }
+
+    async fn retain<R: Runtime>(
+        &self,
+        site: &impl ChangeSite,
+        errand: &Mutex<Option<Errand>>,
+    ) -> Result<(), String> {
         loop {
-            let (recording, has_ended, is_closing, runtime) = Default::default();
-            let shift = Shift::<R, _> {
-                job: self,
-                site,
-                period,
-                recording,
-                has_ended,
-                is_closing,
-                runtime,
-            };
-            let both = select(shift.record(recorder).boxed(), shift.successor().boxed());
-            let Either::Right((next, _)) = both.await;
-            recorder = Some(next);
+            R::sleep(POLL).await;
+            let next = errand.lock().unwrap_or_else(PoisonError::into_inner).take();
+            if let Some(next) = next
+                && let Err(problem) =
+                    self.limited::<R, _>(Box::pin(self.remove_expired::<R>(site, next))).await
+            {
+                site.warn(&problem);
+            }
         }
     }
+
+    async fn remove_expired<R: Runtime>(
+        &self,
+        site: &impl ChangeSite,
+        Errand { newest, growing }: Errand,
+    ) -> Result<(), String> {
+        let (mut chains, mut outcome) = (Vec::new(), Ok(()));
+        for backup in self.retention.expired(site.list().await?, &newest, self.every) {
+            match own_files(site, backup).await {
+                Ok(contents) => chains.extend(contents.chains),
+                Err(problem) => outcome = outcome.and(Err(problem)),
+            }
+        }
+        let mut expired = Vec::from_iter(chains.iter().map(|chain| chain.backup.clone()));
+        expired.dedup();
+        // The oldest moments that must stay are in the chains of expired snapshots.
+        let oldest = Time::from(now::<R>() - self.retention.keep_for.unwrap_or_default());
+        let needed = Catalog(chains).needed_since(oldest);
+        expired.retain(|old| !needed.contains(old) && growing.as_ref() != Some(old));
+        remove(site, &expired).await.and(outcome)
+    }
+
+    async fn limited<R: Runtime, T>(
+        &self,
+        work: BoxFuture<'_, Result<T, String>>,
+    ) -> Result<T, String> {
+        let limit = self.timeout;
+        R::timeout(limit, work)
+            .await
+            .map_err(|_| format!("the backup took longer than --timeout={limit:?}"))?
+    }
+}
+
+/// Reads just enough that no foreign file passes for a part of a chain.
+async fn own_files(site: &impl ChangeSite, backup: Backup) -> Result<Contents, String> {
+    let mut contents = Contents::list(&Stored(site), backup).await?;
+    contents.read_ends(&Stored(site)).await.map(|_| contents)
+}
+
+/// Asks for the removal of the backups that `newest` makes obsolete.
+struct Errand {
+    newest: Backup,
+    growing: Option<Backup>,
 }
 
 /// The time in which one chain grows. It ends only when the next chain has caught up, so the two overlap.
@@ -59,6 +127,7 @@ struct Shift<'a, R, S> {
     has_ended: AtomicBool,
     /// Whether the next chain is about to take over.
     is_closing: AtomicBool,
+    errand: &'a Mutex<Option<Errand>>,
     runtime: PhantomData<R>,
 }
 
@@ -79,11 +148,9 @@ impl<R: Runtime, S: ChangeSite> Shift<'_, R, S> {
             let backup = recorder.backup.clone();
             self.recording.get_or_init(|| (backup.clone(), recorder.progress.clone()));
             self.site.say(&format!("storing the changes after {backup}"));
+            let loss = self.await_loss(&backup, recorder.first);
             let reason =
-                select(self.grow(&mut recorder).boxed(), self.await_removal(&backup).boxed())
-                    .await
-                    .factor_first()
-                    .0;
+                select(self.grow(&mut recorder).boxed(), loss.boxed()).await.factor_first().0;
             self.report_gap(&format!(
                 "the changes end at revision {}: {reason}",
                 recorder.last.revision
@@ -103,23 +170,35 @@ impl<R: Runtime, S: ChangeSite> Shift<'_, R, S> {
         }
     }
 
-    /// Another job's retention may remove the snapshot, without which the changes are useless.
-    async fn await_removal(&self, backup: &Backup) -> String {
+    /// The changes are useless without their snapshot, which another job may remove or replace.
+    async fn await_loss(&self, backup: &Backup, first: FileName) -> String {
         loop {
-            R::sleep(REMOVAL_POLL).await;
-            if let Ok(backups) = self.site.list().await
-                && !backups.contains(backup)
-            {
-                return format!("{backup} was removed, so its changes are lost");
+            if let Ok(Some(loss)) = self.loss(backup, first).await {
+                return format!("{backup} {loss}, so its changes are lost");
             }
+            R::sleep(LOSS_POLL).await;
         }
+    }
+
+    async fn loss(&self, backup: &Backup, first: FileName) -> Result<Option<&str>, String> {
+        if !self.site.list().await?.contains(backup) {
+            return Ok(Some("was removed"));
+        }
+        let Some(examined) = self.site.examine(backup).await? else { return Ok(None) };
+        let Ok(summary) = examined else { return Ok(Some("is damaged")) };
+        let content = self.site.read_changes(backup, first).await?;
+        Ok(match first.decode(backup, content) {
+            Ok(changes) if summary.is_described_by(first, &changes.state) => None,
+            Ok(_) => Some("was replaced"),
+            Err(_) => Some("has a damaged first file"),
+        })
     }
 
     async fn resume(&self) -> Result<Option<Recorder>, String> {
         let backups = self.backups().await?;
         let mut furthest: Option<(Chain, FileName)> = None;
         for backup in backups.iter().rev() {
-            let chain = Chain::new(backup.clone(), self.site.list_changes(backup).await?);
+            let chain = own_files(self.site, backup.clone()).await?.main().clone();
             let Some(&last) = chain.files.last() else { continue };
             let has_taken_over = chain.marks().next().is_some();
             if furthest.as_ref().is_none_or(|(_, later)| last.revision >= later.revision) {
@@ -138,7 +217,8 @@ impl<R: Runtime, S: ChangeSite> Shift<'_, R, S> {
         let content = self.site.read_changes(&chain.backup, last).await?;
         let changes = chain.cut().map_or_else(|| last.decode(&chain.backup, content), Err);
         let changes = changes.inspect_err(|damage| self.report_gap(damage)).ok();
-        Ok(changes.map(|changes| Recorder::after(chain.backup, last, changes.state)))
+        Ok(changes
+            .map(|changes| Recorder::after(chain.backup, chain.files[0], last, changes.state)))
     }
 
     async fn successor(&self) -> Recorder {
@@ -169,27 +249,39 @@ impl<R: Runtime, S: ChangeSite> Shift<'_, R, S> {
             while self.is_current(newest) && !has_resumed() {
                 R::sleep(POLL).await;
             }
-            if has_resumed()
-                && let Err(problem) = self.limited(Box::pin(self.remove_expired(&backups))).await
-            {
-                self.site.warn(&problem);
+            let growing = self.recording.get().map(|(backup, _)| backup.clone());
+            // `await_loss` watches the snapshot of the growing chain.
+            let is_watched = growing.as_ref() == Some(newest);
+            if has_resumed() {
+                let errand = Errand { newest: newest.clone(), growing };
+                *self.errand.lock().unwrap_or_else(PoisonError::into_inner) = Some(errand);
             }
+            let is_bad = AtomicBool::new(false);
+            let checking = async {
+                if !is_watched && self.is_current(newest) {
+                    is_bad.store(!is_good(self.site, newest).await, Relaxed);
+                }
+                std::future::pending().await
+            };
             let count = backups.iter().filter(|it| self.is_current(it)).count();
             let pause = GAP_PAUSE * 2_u32.saturating_pow(count as u32);
             let has_paused = || newest.age(now::<R>()).is_none_or(|age| age >= pause);
-            while self.is_current(newest) && !(self.has_ended.load(Relaxed) && has_paused()) {
-                R::sleep(POLL).await;
-            }
+            let is_needed = || self.has_ended.load(Relaxed) || is_bad.load(Relaxed);
+            let waiting = async {
+                while self.is_current(newest) && !(is_needed() && has_paused()) {
+                    R::sleep(POLL).await;
+                }
+            };
+            select(checking.boxed(), waiting.boxed()).await.factor_first();
         }
-        self.limited(Box::pin(self.save())).await
+        self.job.limited::<R, _>(Box::pin(self.save())).await
     }
 
     async fn save(&self) -> Result<Recorder, String> {
         let (scratch, requested) = (self.site.scratch()?, Time::now::<R>());
         let (backup, revision) = self.job.receive::<R, _>(self.site, &scratch).await?;
         let summary = self.site.summarize(&scratch).await?;
-        self.site.store(&scratch, &backup).await?;
-        self.site.say(&format!("saved and verified {backup}, revision {revision}"));
+        let backup = store::<R, _>(self.site, &scratch, backup, revision).await?;
         Ok(Recorder::begin(backup, requested, summary))
     }
 
@@ -227,36 +319,6 @@ impl<R: Runtime, S: ChangeSite> Shift<'_, R, S> {
         next.last.is_mark() || self.has_ended.load(Relaxed)
     }
 
-    async fn remove_expired(&self, backups: &[Backup]) -> Result<(), String> {
-        // Each period counts once, so that the snapshots after gaps displace no older backups.
-        let mut counted = backups.to_vec();
-        counted.dedup_by_key(|backup| period_end(backup.time, self.period));
-        let Some(newest) = counted.pop() else { return Ok(()) };
-        let Some(last) = self.job.retention.expired(counted, &newest).pop() else { return Ok(()) };
-        let expired = &backups[..backups.partition_point(|backup| *backup <= last)];
-        let needed = self.still_needed(expired).await?;
-        let mut outcome = Ok(());
-        for old in expired {
-            let is_growing = self.recording.get().is_some_and(|(backup, _)| backup == old);
-            if !needed.contains(old) && !is_growing {
-                let removed = self.site.remove(old).await;
-                outcome =
-                    outcome.and(removed.inspect(|()| self.site.say(&format!("removed {old}"))));
-            }
-        }
-        outcome
-    }
-
-    /// The oldest moments that must stay are in the chains of expired snapshots.
-    async fn still_needed(&self, expired: &[Backup]) -> Result<Vec<Backup>, String> {
-        let oldest = Time::from(now::<R>() - self.job.retention.keep_for.unwrap_or_default());
-        let mut chains = Vec::new();
-        for backup in expired {
-            chains.push(Chain::new(backup.clone(), self.site.list_changes(backup).await?));
-        }
-        Ok(Catalog(chains).needed_since(oldest))
-    }
-
     /// The job's backups, oldest first, without those from a clock that was set ahead.
     async fn backups(&self) -> Result<Vec<Backup>, String> {
         let mut backups = self.site.list().await?;
@@ -268,13 +330,6 @@ impl<R: Runtime, S: ChangeSite> Shift<'_, R, S> {
 
     fn is_current(&self, backup: &Backup) -> bool {
         period_end(backup.time, self.period) == period_end(now::<R>(), self.period)
-    }
-
-    async fn limited<T>(&self, work: BoxFuture<'_, Result<T, String>>) -> Result<T, String> {
-        let limit = self.job.timeout;
-        R::timeout(limit, work)
-            .await
-            .map_err(|_| format!("the backup took longer than --timeout={limit:?}"))?
     }
 
     async fn retry_after(&self, problem: &str, pause: Duration) {

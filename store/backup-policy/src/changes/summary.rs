@@ -8,6 +8,7 @@ use detcd_bolt::{Database, ReadAt};
 use detcd_etcd_format::{SnapshotContent, encode_row};
 use prost::Message as _;
 
+use super::FileName;
 use super::file::{Entry, State, Users, Witness};
 
 pub(super) const AUTH_BUCKETS: [&[u8]; 3] = [b"auth", b"authRoles", b"authUsers"];
@@ -15,7 +16,7 @@ pub(super) const AUTH_BUCKETS: [&[u8]; 3] = [b"auth", b"authRoles", b"authUsers"
 /// The granted TTL of each lease, by its id.
 pub(super) type Leases = BTreeMap<i64, i64>;
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Summary {
     pub(super) revision: i64,
     pub(super) state: State,
@@ -27,6 +28,13 @@ impl Summary {
     /// Reads the whole snapshot. This blocks the thread.
     pub fn of(snapshot: &dyn ReadAt) -> Result<Self, String> {
         Self::read(snapshot).map_err(|error| format!("cannot read the snapshot: {error}"))
+    }
+
+    /// Whether the chain whose first file is `first`, and holds `state`, can follow this snapshot. That file replaces
+    /// all leases, so they may differ.
+    pub(super) fn is_described_by(&self, first: FileName, state: &State) -> bool {
+        first.revision == self.revision
+            && *state == State { leases: state.leases, ..self.state.clone() }
     }
 
     fn read(snapshot: &dyn ReadAt) -> Result<Self, Box<dyn std::error::Error>> {
