@@ -1,6 +1,7 @@
 //! Files under one prefix of an S3 bucket.
 
 use std::fs::File;
+use std::future::ready;
 use std::io::{self, Read as _, Write as _};
 use std::path::Path;
 
@@ -9,9 +10,10 @@ use detcd_backup_policy::is_plain;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::aws::AmazonS3;
 use object_store::path::Path as ObjectPath;
-use object_store::{MultipartUpload, ObjectStore as _, ObjectStoreExt as _};
+use object_store::{Error, MultipartUpload, ObjectStore as _, ObjectStoreExt as _};
 
 use crate::flags::variables;
+use crate::location::or_absent;
 use crate::s3_settings::S3Flags;
 
 const PART_BYTES_MIN: u64 = 8 << 20;
@@ -19,6 +21,7 @@ const PART_BYTES_MIN: u64 = 8 << 20;
 const PARTS_MAX: u64 = 10_000;
 /// S3's limit for an object's name.
 const NAME_BYTES_MAX: usize = 1024;
+const FAILED_REMOVALS_MAX: usize = 16;
 
 pub(crate) struct Bucket {
     store: AmazonS3,
@@ -79,11 +82,19 @@ impl Bucket {
         self.store.delete(&self.object(name)).await.map_err(explained)
     }
 
+    /// Goes on after a failure, but not for long, because the server may refuse all removals slowly.
     pub(crate) async fn remove_all(&self, names: &[String]) -> io::Result<()> {
         let objects: Vec<_> = names.iter().map(|name| Ok(self.object(name))).collect();
-        let mut removals = self.store.delete_stream(stream::iter(objects).boxed());
-        while removals.try_next().await.map_err(explained)?.is_some() {}
-        Ok(())
+        let removals = self.store.delete_stream(stream::iter(objects).boxed());
+        let failures =
+            removals.filter_map(|it| ready(or_absent(it.map(drop).map_err(explained)).err()));
+        let failures: Vec<_> = failures.take(FAILED_REMOVALS_MAX).collect().await;
+        failures.into_iter().next().map_or(Ok(()), Err)
+    }
+
+    pub(crate) async fn version(&self, name: &str) -> io::Result<String> {
+        let object = self.store.head(&self.object(name)).await.map_err(explained)?;
+        Ok(format!("{:?} {} {}", object.e_tag, object.size, object.last_modified))
     }
 
     pub(crate) async fn read(&self, name: &str) -> io::Result<Bytes> {
@@ -126,11 +137,16 @@ async fn send_parts(file: &File, upload: &mut dyn MultipartUpload) -> io::Result
 }
 
 /// Keeps only the root cause, such as a refused connection, which `object_store`'s own message omits.
-fn explained(error: object_store::Error) -> io::Error {
+fn explained(error: Error) -> io::Error {
+    let kind = match error {
+        Error::NotFound { .. } => io::ErrorKind::NotFound,
+        Error::Precondition { .. } | Error::AlreadyExists { .. } => io::ErrorKind::AlreadyExists,
+        _ => io::ErrorKind::Other,
+    };
     let mut cause: &dyn std::error::Error = &error;
     while let Some(source) = cause.source() {
         cause = source;
     }
     // The message includes the server's response, which may contain line breaks or other control characters.
-    io::Error::other(cause.to_string().replace(char::is_control, " "))
+    io::Error::new(kind, cause.to_string().replace(char::is_control, " "))
 }

@@ -1,47 +1,39 @@
 //! The files of changes in a location. Each backup has its own folder for them, so listing the backups stays fast.
 
 use std::collections::BTreeSet;
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, DirBuilder, DirEntry, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
 use bytes::Bytes;
 use detcd_backup_policy::Backup;
-use detcd_backup_policy::changes::{Catalog, Chain, FileName};
-use futures_util::{Stream, StreamExt as _, stream};
+use detcd_backup_policy::changes::FileName;
 
-use crate::location::{Location, Medium};
+use crate::location::{Location, Medium, is_absent, or_absent};
 
-const PARALLEL_READS: usize = 8;
+const SUFFIX: &str = ".changes";
 const UNFINISHED: &str = ".unfinished-";
 
-fn folder_of(backup: &Backup) -> String {
-    format!("{backup}.changes")
+pub(crate) fn folder_of(backup: &Backup) -> String {
+    format!("{backup}{SUFFIX}")
 }
 
 impl Location {
-    /// `backups` must have one label.
-    pub(crate) async fn catalog(&self, mut backups: Vec<Backup>) -> Result<Catalog, String> {
+    /// The backups that have a folder for changes, whether or not their snapshots exist.
+    pub(crate) async fn with_changes(&self) -> Result<BTreeSet<Backup>, String> {
         let folders = match &self.medium {
-            Medium::Folder(root) => names_in(root),
+            Medium::Folder(root) => names_in(root, |_| true),
             Medium::Bucket(bucket) => bucket.folders().await,
         };
         let folders = folders.map_err(|error| format!("cannot list {}: {error}", self.name))?;
-        let (folders, mut chains) = (BTreeSet::from_iter(folders), Vec::new());
-        backups.sort();
-        for backup in backups {
-            let has_changes = folders.contains(&folder_of(&backup));
-            let names = if has_changes { self.list_changes(&backup).await? } else { Vec::new() };
-            chains.push(Chain::new(backup, names));
-        }
-        Ok(Catalog(chains))
+        Ok(folders.iter().filter_map(|name| Backup::parse(name.strip_suffix(SUFFIX)?)).collect())
     }
 
     pub(crate) async fn list_changes(&self, backup: &Backup) -> Result<Vec<FileName>, String> {
         let folder = folder_of(backup);
         let names = match &self.medium {
-            Medium::Folder(root) => names_in(&root.join(&folder)),
+            Medium::Folder(root) => names_in(&root.join(&folder), is_file),
             Medium::Bucket(bucket) => {
                 let files = bucket.folder(&folder).files().await;
                 files.map(|files| files.into_iter().map(|(name, _)| name).collect())
@@ -65,19 +57,6 @@ impl Location {
         content.map_err(|error| format!("cannot read {folder}/{name} from {}: {error}", self.name))
     }
 
-    /// Reads and verifies files, in order.
-    pub(crate) fn fetch_changes(
-        &self,
-        backup: &Backup,
-        names: Vec<FileName>,
-    ) -> impl Stream<Item = Result<(FileName, Bytes), String>> {
-        let reads = stream::iter(names).map(move |name| async move {
-            let content = self.read_changes(backup, name).await?;
-            name.verify(backup, content.clone()).map(|()| (name, content))
-        });
-        reads.buffered(PARALLEL_READS)
-    }
-
     pub(crate) async fn write_changes(
         &self,
         backup: &Backup,
@@ -95,11 +74,22 @@ impl Location {
         written.map_err(|error| format!("cannot write to {folder} in {}: {error}", self.name))
     }
 
-    /// Starts with the last file, so that an interruption leaves a shorter chain.
-    pub(crate) async fn remove_changes(&self, backup: &Backup) -> Result<(), String> {
-        let (folder, mut names) = (folder_of(backup), self.list_changes(backup).await?);
-        names.sort();
-        let names: Vec<String> = names.iter().rev().map(FileName::to_string).collect();
+    /// Removes the changes of `removed`, and those of earlier backups with its label whose snapshots are gone too.
+    pub(crate) async fn remove_leftovers(&self, removed: &Backup) -> Result<(), String> {
+        // A snapshot exists before its folder, so this order takes no new folder for a leftover.
+        let (folders, backups) = (self.with_changes().await?, self.list().await?);
+        let mut outcome = Ok(());
+        for old in folders.range(..=removed).rev() {
+            if old.label == removed.label && !backups.contains_key(old) {
+                outcome = outcome.and(self.remove_changes(old).await);
+            }
+        }
+        outcome
+    }
+
+    async fn remove_changes(&self, backup: &Backup) -> Result<(), String> {
+        let (folder, names) = (folder_of(backup), self.list_changes(backup).await?);
+        let names: Vec<String> = names.iter().map(FileName::to_string).collect();
         let removed = match &self.medium {
             Medium::Folder(root) => {
                 let folder = root.join(&folder);
@@ -115,17 +105,26 @@ async fn blocking(work: impl FnOnce() -> io::Result<()> + Send + 'static) -> io:
     tokio::task::spawn_blocking(work).await?
 }
 
-fn names_in(folder: &Path) -> io::Result<Vec<String>> {
-    match fs::read_dir(folder) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        entries => entries?.map(|it| Ok(it?.file_name().to_string_lossy().into_owned())).collect(),
-    }
+fn names_in(folder: &Path, keeps: fn(&DirEntry) -> bool) -> io::Result<Vec<String>> {
+    let entries = match fs::read_dir(folder) {
+        Err(error) if is_absent(&error) => return Ok(Vec::new()),
+        entries => entries?.filter(|entry| entry.as_ref().map_or(true, keeps)),
+    };
+    entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+}
+
+/// Follows links. After an error it says yes, so that a read reports the error.
+fn is_file(entry: &DirEntry) -> bool {
+    entry.file_type().is_ok_and(|kind| kind.is_file())
+        || fs::metadata(entry.path()).map_or_else(|error| !is_absent(&error), |it| it.is_file())
 }
 
 fn write_file(root: &Path, folder: &str, name: &str, content: &[u8]) -> io::Result<()> {
     let folder = root.join(folder);
     if !folder.is_dir() {
-        DirBuilder::new().mode(0o700).create(&folder)?;
+        let created = DirBuilder::new().mode(0o700).create(&folder);
+        // Another job may have been faster.
+        created.or_else(|error| if folder.is_dir() { Ok(()) } else { Err(error) })?;
         File::open(root)?.sync_all()?;
     }
     let mut file = tempfile::Builder::new().prefix(UNFINISHED).tempfile_in(&folder)?;
@@ -137,10 +136,14 @@ fn write_file(root: &Path, folder: &str, name: &str, content: &[u8]) -> io::Resu
 
 /// Keeps the folder if it has unrelated files.
 fn remove_folder(folder: &Path, mut names: Vec<String>) -> io::Result<()> {
-    names.extend(names_in(folder)?.into_iter().filter(|name| name.starts_with(UNFINISHED)));
-    names.iter().try_for_each(|name| fs::remove_file(folder.join(name)))?;
-    fs::remove_dir(folder).or_else(|error| match error.kind() {
-        io::ErrorKind::NotFound | io::ErrorKind::DirectoryNotEmpty => Ok(()),
+    names.extend(names_in(folder, is_file)?.into_iter().filter(|it| it.starts_with(UNFINISHED)));
+    let mut outcome = Ok(());
+    for name in names {
+        outcome = outcome.and(or_absent(fs::remove_file(folder.join(name))));
+    }
+    outcome?;
+    or_absent(fs::remove_dir(folder)).or_else(|error| match error.kind() {
+        io::ErrorKind::DirectoryNotEmpty => Ok(()),
         _ => Err(error),
     })
 }

@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 use std::num::NonZeroUsize;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -41,8 +42,8 @@ pub struct Command {
 pub(crate) enum Action {
     /// Save a backup, once or on a schedule, and remove old ones
     Save(Box<Save>),
-    /// List the backups, oldest first
-    List(Box<LocationFlags>),
+    /// List the backups, oldest first, and the moments that their changes restore
+    List(Box<List>),
     /// Check that the newest backup can be restored
     Verify(Box<Verify>),
     /// Create a data directory from the newest good backup, or for any moment
@@ -87,13 +88,28 @@ pub(crate) struct Save {
 }
 
 #[derive(Args, Debug)]
+pub(crate) struct List {
+    /// List the moments by the names of the files, without checking that they can be restored
+    #[arg(long)]
+    pub(crate) quick: bool,
+    #[command(flatten)]
+    pub(crate) place: LocationFlags,
+}
+
+#[derive(Args, Debug)]
 pub(crate) struct Verify {
     /// Check all backups
     #[arg(long)]
     pub(crate) all: bool,
-    /// Also fail if the newest backup is older than this
+    /// Also fail if the newest restorable moment, in a snapshot or in the changes, is older than this
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub(crate) max_age: Option<Duration>,
+    /// Also fail if the newest snapshot is older than this
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    pub(crate) max_snapshot_age: Option<Duration>,
+    /// Write the result and the age of the newest restorable moment to this file, for Prometheus
+    #[arg(long, value_name = "FILE")]
+    pub(crate) metrics_file: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) place: LocationFlags,
 }

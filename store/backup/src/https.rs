@@ -8,6 +8,8 @@ use object_store::client::{HttpClient, HttpConnector};
 use object_store::{ClientConfigKey, ClientOptions};
 use rustls::pki_types::CertificateDer;
 
+use crate::shared_bucket::SharedBucket;
+
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 /// Timeout for the next bytes of a response. A whole download has no timeout, because a backup can be of any size.
 const READ_LIMIT: Duration = Duration::from_secs(300);
@@ -43,7 +45,7 @@ impl HttpConnector for Connector {
         let allows_http = options.get_config_value(&ClientConfigKey::AllowHttp);
         let client = self.client(allows_http.as_deref() == Some("true"));
         client
-            .map(HttpClient::new)
+            .map(|client| HttpClient::new(SharedBucket(HttpClient::new(client))))
             .map_err(|source| object_store::Error::Generic { store: "S3", source })
     }
 }

@@ -13,12 +13,15 @@ mod flags;
 mod https;
 mod inspect;
 mod location;
+mod metrics;
 mod moment;
 mod output;
+mod reader;
 mod restore;
 mod s3_settings;
 mod save;
 mod scratch;
+mod shared_bucket;
 mod snapshot;
 mod undo;
 

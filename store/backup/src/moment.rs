@@ -1,16 +1,13 @@
 //! Fetches the files that lead to a moment.
 
 use std::fs;
-use std::pin::pin;
 
 use bytes::Bytes;
-use chrono::Utc;
 use detcd_backup_policy::changes::{FileName, Moment, Route};
-use detcd_ctl::offline::verify::Verdict;
-use futures_util::TryStreamExt as _;
 
-use crate::location::{Fetched, Location};
+use crate::location::Location;
 use crate::output::warn;
+use crate::reader::Reader;
 use crate::scratch::Scratch;
 use crate::snapshot::OpenSnapshot;
 
@@ -19,37 +16,28 @@ pub(crate) struct MomentFiles {
     pub(crate) route: Route,
     pub(crate) snapshot: OpenSnapshot,
     pub(crate) scratch: Scratch,
-    _fetched: Fetched,
 }
 
 impl MomentFiles {
     pub(crate) async fn fetch(location: &Location, moment: Moment) -> Result<Self, String> {
-        let catalog = location.catalog(location.series().await?).await?;
-        if moment == Moment::Latest {
-            catalog.check_dates(Utc::now().into())?;
-        }
-        let route = catalog.route(moment)?;
-        if let (Moment::Revision(revision), Some(later)) = (moment, catalog.break_after(&route)) {
-            warn(&format!(
+        let (backups, parent) = (location.series().await?, std::env::temp_dir());
+        let failed = |error| format!("cannot write in {}: {error}", parent.display());
+        let scratch = Scratch::new(&parent).map_err(failed)?;
+        let reader = Reader::new(location, Some(&scratch)).await?;
+        let mut survey = reader.survey(backups).await?;
+        let route = survey.route(moment).await?;
+        match (moment, survey.catalog().break_after(&route)) {
+            (Moment::Revision(revision), Some(later)) => warn(&format!(
                 "this is revision {revision} of {}, and the changes break off before {later}; \
                  if the cluster was restored there, this history may be abandoned, so give a time",
                 route.time
-            ));
+            )),
+            (Moment::Latest, _) => survey.passed_over(&route).iter().for_each(|note| warn(note)),
+            _ => {}
         }
-        let backup = route.backup.clone();
-        let fetched = location.fetch(&backup).await?;
-        if let Verdict::Damaged(damage) = &fetched.verdict {
-            return Err(format!("the moment needs {backup}, which is damaged: {damage}"));
-        }
-        let snapshot = OpenSnapshot::new(&fetched.path)?;
-        let parent = std::env::temp_dir();
-        let failed = |error| format!("cannot write in {}: {error}", parent.display());
-        let scratch = Scratch::new(&parent).map_err(failed)?;
-        let mut files = pin!(location.fetch_changes(&backup, route.files.clone()));
-        while let Some((name, content)) = files.try_next().await? {
-            fs::write(scratch.path(&name.to_string()), content).map_err(failed)?;
-        }
-        Ok(Self { route, snapshot, scratch, _fetched: fetched })
+        let snapshot = reader.fetch(&route.backup).await?.file;
+        drop(reader);
+        Ok(Self { route, snapshot, scratch })
     }
 
     pub(crate) fn read(&self, name: FileName) -> Result<Bytes, String> {

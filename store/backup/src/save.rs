@@ -1,12 +1,14 @@
 //! The `save` command.
 
+use std::collections::VecDeque;
 use std::fs::File;
 use std::io::Write as _;
+use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
 use detcd_api::etcdserverpb::{RangeRequest, RangeResponse};
 use detcd_backup_policy::changes::{ChangeSite, Connection, FileName, Pieces, Summary};
-use detcd_backup_policy::{Backup, Job, Retention, Site};
+use detcd_backup_policy::{Backup, Examined, Job, Retention, Site};
 use detcd_ctl::cli::Global;
 use detcd_ctl::discovery;
 use detcd_ctl::session::Session;
@@ -20,6 +22,8 @@ use crate::scratch::Scratch;
 use crate::snapshot::{self, OpenSnapshot};
 
 const DEFAULT_LABEL: &str = "etcd";
+/// A job examines the snapshot of its own chain, and the newest one.
+const REMEMBERED_MAX: usize = 2;
 
 pub(crate) async fn run(flags: &Save) -> Result<(), String> {
     let job = Job {
@@ -28,7 +32,8 @@ pub(crate) async fn run(flags: &Save) -> Result<(), String> {
         retention: Retention { keep: flags.keep, keep_for: flags.keep_for },
         timeout: flags.timeout,
     };
-    let site = RealSite { cluster: &flags.cluster, location: Location::new(&flags.place)? };
+    let location = Location::new(&flags.place)?;
+    let site = RealSite { cluster: &flags.cluster, location, examined: Mutex::default() };
     if flags.changes {
         // This creates a missing folder. The job reports any problem with it, and tries again.
         let _ = site.scratch();
@@ -37,9 +42,13 @@ pub(crate) async fn run(flags: &Save) -> Result<(), String> {
     job.run::<TokioRuntime>(&site).await
 }
 
+/// A backup with the result of [`Location::version`].
+type Version = (Backup, String);
+
 struct RealSite<'a> {
     cluster: &'a Global,
     location: Location,
+    examined: Mutex<VecDeque<(Version, Examined)>>,
 }
 
 impl Site for RealSite<'_> {
@@ -76,7 +85,24 @@ impl Site for RealSite<'_> {
     }
 
     async fn store(&self, from: &Scratch, backup: &Backup) -> Result<(), String> {
+        let is_stored = self.store_if_free(from, backup).await?;
+        is_stored.then_some(()).ok_or_else(|| format!("{backup} exists; save again in a second"))
+    }
+
+    async fn store_if_free(&self, from: &Scratch, backup: &Backup) -> Result<bool, String> {
         self.location.store(from, backup).await
+    }
+
+    async fn examine(&self, backup: &Backup) -> Result<Option<Examined>, String> {
+        let key = (backup.clone(), self.location.version(backup).await?);
+        let known = || self.examined.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, examined)) = known().iter().find(|(other, _)| *other == key) {
+            return Ok(Some(examined.clone()));
+        }
+        let examined = self.location.fetch(backup).await?.examine().await?;
+        known().push_front((key, examined.clone()));
+        known().truncate(REMEMBERED_MAX);
+        Ok(Some(examined))
     }
 
     async fn remove(&self, backup: &Backup) -> Result<(), String> {
@@ -108,10 +134,7 @@ impl ChangeSite for RealSite<'_> {
     }
 
     async fn summarize(&self, snapshot: &Scratch) -> Result<Summary, String> {
-        let file = OpenSnapshot::new(&snapshot.file())?;
-        tokio::task::spawn_blocking(move || Summary::of(&file))
-            .await
-            .map_err(|it| it.to_string())?
+        OpenSnapshot::new(&snapshot.file())?.summarize().await
     }
 
     async fn list_changes(&self, backup: &Backup) -> Result<Vec<FileName>, String> {

@@ -4,8 +4,10 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
+use std::sync::Arc;
 
 use detcd_api::etcdserverpb::{RangeRequest, RangeResponse};
+use detcd_backup_policy::changes::Summary;
 use detcd_bolt::ReadAt;
 use detcd_ctl::cli::{Global, Save, Snapshot};
 use detcd_ctl::failure::Failure;
@@ -46,13 +48,25 @@ pub(crate) async fn verify(path: &Path) -> io::Result<Verdict> {
     tokio::task::spawn_blocking(move || offline::verify::verify(&path)).await?
 }
 
-pub(crate) struct OpenSnapshot(File);
+#[derive(Clone)]
+pub(crate) struct OpenSnapshot(Arc<File>);
 
 impl OpenSnapshot {
     pub(crate) fn new(path: &Path) -> Result<Self, String> {
         File::open(path)
-            .map(Self)
+            .map(|file| Self(Arc::new(file)))
             .map_err(|error| format!("cannot read {}: {error}", path.display()))
+    }
+
+    pub(crate) async fn summarize(self) -> Result<Summary, String> {
+        let summary = tokio::task::spawn_blocking(move || Summary::of(&self)).await;
+        summary.map_err(|error| error.to_string())?
+    }
+
+    /// The SHA-256 hash with which the file ends.
+    pub(crate) fn hash(&self) -> io::Result<[u8; 32]> {
+        let mut hash = [0; 32];
+        self.read_at(self.size()?.saturating_sub(32), &mut hash).map(|()| hash)
     }
 }
 

@@ -29,6 +29,17 @@ A large backup is uploaded in parts. Retention does not reach into other prefixe
   1
   1
 
+Foreign keys disturb no listing. A snapshot replaces no object: it takes the next free name.
+
+  $ for key in /x ../x tab%09 %01; do s3 "bucket/shared/$key" --path-as-is -X PUT -d foreign; done >/dev/null
+  $ for name in $(seq 6 | xargs -I{} date -u -d '{} seconds' +etcd_%F_%H-%M-%S.bak); do
+  >   s3 bucket/shared/$name -X PUT -d taken
+  > done >/dev/null
+  $ backup list s3://bucket/shared >listed && backup save s3://bucket/shared
+  saved and verified *, revision 9 (glob)
+  $ backup list s3://bucket/shared | comm -3 listed - | wc -l
+  1
+
 A restore skips a damaged object.
 
   $ s3 bucket/prod/etcd_2999-01-01_00-00-00.bak -X PUT -d damage >/dev/null

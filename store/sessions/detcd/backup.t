@@ -81,6 +81,41 @@ Retention leaves other files and other labels alone.
   $ etcd backup verify backups --label etcd --max-age 1d
   * is good, revision 3 (glob)
 
+Jobs that save in the same second all keep their snapshots, and remove the same old one.
+
+  $ mkdir shared && cp "$(ls backups/etcd_* | tail -1)" shared/etcd_2020-01-01_00-00-00.bak
+  $ ln -s etcd_2020-01-02_00-00-00.bak shared/etcd_2020-01-02_00-00-00.bak
+  $ seq 4 | xargs -P4 -I{} etcd backup save shared --keep-for 1d >/dev/null
+  $ etcd backup verify shared --all | grep -c 'is good'
+  4
+
+A failed removal leaves no half backup, and the next one takes what is left.
+
+  $ old=shared/etcd_2020-01-03_00-00-00.bak && cp "$(ls backups/etcd_* | tail -1)" $old && mkdir $old.changes
+  $ stuck=$old.changes/1_1_0_00000000_00000001.v1 && touch $stuck && mount --bind $stuck $stuck
+  $ etcd backup save shared --keep-for 1d
+  saved and verified *, revision 3 (glob)
+  detcd: cannot remove etcd_2020-01-03_00-00-00.bak.changes from shared: Device or resource busy (os error 16)
+  [1]
+  $ etcd backup verify shared --all | grep -c 'is good'
+  5
+  $ umount $stuck && etcd backup save shared --keep 1 >/dev/null && test ! -e $old.changes
+
+The metrics are written even if the check fails.
+
+  $ etcd backup verify shared --max-snapshot-age 1d --metrics-file metrics >/dev/null && grep -v '^#' metrics
+  detcd_backup_restorable_timestamp_seconds{location="shared",label=""} ?????????? (glob)
+  detcd_backup_restorable_age_seconds{location="shared",label=""} *.??? (glob)
+  detcd_backup_verify_success{location="shared",label=""} 1
+  $ etcd backup verify shared --label none --metrics-file metrics; grep -v '^#' metrics
+  detcd: shared has no backups with the label none
+  detcd_backup_restorable_timestamp_seconds{location="shared",label="none"} 0
+  detcd_backup_restorable_age_seconds{location="shared",label="none"} +Inf
+  detcd_backup_verify_success{location="shared",label="none"} 0
+  $ etcd backup verify shared --metrics-file shared >/dev/null
+  detcd: cannot write shared: it is not a regular file; give --metrics-file a file in a writable folder
+  [1]
+
 A restarted schedule saves no second backup in one period.
 
   $ start schedule etcd backup save backups --every 36500d --keep 1

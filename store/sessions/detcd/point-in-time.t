@@ -115,6 +115,18 @@ A compaction while the job is down leaves a gap.
   detcd: the state at 2020-01-01T00:00:00.000Z is not stored: the changes begin at * (glob)
   error: invalid value 'noon' for '--at <MOMENT>': use a revision, a time with its zone such as 2026-01-31T12:00:00Z, or latest
 
+The check of the age finds a dead job. Foreign files hide no moment, even if they have the names of changes.
+
+  $ sleep 2 && etcd backup verify backups --max-age 1s >/dev/null
+  detcd: the newest restorable moment is *Z, which is older than --max-age; check that the job runs, and read its log (glob)
+  [1]
+  $ folder=$(ls -d backups/*.changes | tail -1) && mkdir $folder/1_900_0_00000001_00000002.v1
+  $ touch $folder/notes $folder/1_901_0_00000000_00000003.v1 backups/etcd_2999-01-01_00-00-00.bak
+  $ restore --at latest && rm backups/etcd_2999*
+  detcd: skipping the damaged etcd_2999-01-01_00-00-00.bak: its SHA-256 hash is missing or wrong
+  restored revision 104 from * (glob)
+  $ etcd backup verify backups --max-age 1d >/dev/null && rm -r $folder/notes $folder/1_90?_*
+
 A damaged or missing file is never skipped.
 
   $ file=$(ls backups/*/*_103_* | sed -n 1p) && echo >>$file && restore --at 104
@@ -123,6 +135,9 @@ A damaged or missing file is never skipped.
   $ etcd backup verify backups >/dev/null
   detcd: changes are missing, damaged or unreadable
   [1]
+  $ listed 'revisions 102' && etcd backup list backups --quick | grep 'revisions 102'
+  etcd: revisions 102 to 102 can be restored
+  etcd: revisions 102 to 104 are stored, but were not checked
   $ rm $file && restore --at latest; test ! -e copy.etcd
   detcd: etcd_*.bak lacks the file of changes after revision 102; * (glob)
 
