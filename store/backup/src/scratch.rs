@@ -20,16 +20,21 @@ pub(crate) struct Scratch {
 impl Scratch {
     /// Also removes the folders that killed processes have left in `parent`.
     pub(crate) fn new(parent: &Path) -> io::Result<Self> {
+        // Such a folder may have filled the disk, so that no new one fits.
+        Self::create(parent).or_else(|_| {
+            remove_abandoned(parent, rustix::process::geteuid().as_raw());
+            Self::create(parent)
+        })
+    }
+
+    fn create(parent: &Path) -> io::Result<Self> {
         let private = Permissions::from_mode(0o700);
         let folder =
             tempfile::Builder::new().prefix(PREFIX).permissions(private).tempdir_in(parent)?;
         let lock = File::create(folder.path().join(LOCK))?;
         // Cleaning up is best effort: the backup continues if the file system has no locks or a removal fails.
         if lock.lock().is_ok() {
-            let owner = lock.metadata()?.uid();
-            for entry in fs::read_dir(parent).into_iter().flatten().flatten() {
-                let _ = remove_if_abandoned(&entry, owner);
-            }
+            remove_abandoned(parent, lock.metadata()?.uid());
         }
         Ok(Self { _lock: lock, folder })
     }
@@ -40,6 +45,12 @@ impl Scratch {
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
+    }
+}
+
+fn remove_abandoned(parent: &Path, owner: u32) {
+    for entry in fs::read_dir(parent).into_iter().flatten().flatten() {
+        let _ = remove_if_abandoned(&entry, owner);
     }
 }
 

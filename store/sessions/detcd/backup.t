@@ -122,6 +122,14 @@ A restarted schedule saves no second backup in one period.
   $ eventually has_lines 1 schedule.log && stop schedule && cat schedule.log
   next backup at 2069-12-07T00:00:00Z
 
+A killed job's temporary files are removed, even if they have filled the disk.
+
+  $ mkdir tight && mount -t tmpfs -o nr_inodes=16 tmpfs tight && mkdir tight/.detcd-backup-killed
+  $ ! touch tight/.detcd-backup-killed/{lock,{1..16}} 2>/dev/null
+  $ etcd backup save tight && ls -A tight
+  saved and verified *, revision 3 (glob)
+  etcd_*.bak (glob)
+
 A full disk removes no backup, and the schedule continues afterwards.
 
   $ mkdir small && mount -t tmpfs -o size=1m tmpfs small && etcd backup save small >/dev/null
