@@ -9,6 +9,7 @@
 //! while its second member is being set up, and a member with an empty log never votes.
 
 mod connectivity;
+mod joint;
 mod peer;
 mod reconcile;
 mod rules;
@@ -195,8 +196,7 @@ impl<R: Runtime> Reconfigurer<R> {
     }
 
     async fn commit(&self, steps: ChangeMembers<u64, MemberNode>) -> Result<u64, ChangeError> {
-        // With `false`, a voter that loses its vote leaves the cluster instead of becoming a learner.
-        match self.raft.change_membership(steps, false).await {
+        match joint::change_membership(&self.raft, steps).await {
             Ok(response) => Ok(response.log_id.index),
             Err(RaftError::Fatal(_)) => Err(LeaderError::Stopped.into()),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {
