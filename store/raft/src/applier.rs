@@ -244,6 +244,7 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for Applier<R> {
                 responder.send(reply);
             }
         }
+        self.log_store.applied_all();
         Ok(())
     }
 

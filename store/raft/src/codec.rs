@@ -127,6 +127,10 @@ pub fn membership_from_peer(membership: peer::Membership) -> Result<Membership, 
     if configs.is_empty() && nodes.is_empty() {
         return Ok(Membership::default());
     }
+    // openraft accepts an empty voter set beside another one, but no quorum could ever satisfy it.
+    if configs.iter().any(BTreeSet::is_empty) {
+        return Err(DecodeError::Membership("a voter set is empty".to_owned()));
+    }
     Membership::new(configs, nodes).map_err(|error| DecodeError::Membership(error.to_string()))
 }
 

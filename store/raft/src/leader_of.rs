@@ -35,6 +35,7 @@ mod tests {
         let vote = Vote::new_committed(3, 1);
         let id = 1;
         RaftServerMetrics {
+            last_leader_contact: None,
             id,
             vote,
             state,

@@ -8,12 +8,12 @@ use std::sync::{Arc, Mutex};
 
 use detcd_runtime::Runtime;
 use detcd_wal as wal;
-use futures_util::FutureExt;
+use futures_util::{FutureExt, Stream, stream};
 use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::vote::leader_id_std::{CommittedLeaderId, LeaderId};
 use openraft::{EntryPayload, OptionalSend, RaftLogReader, RaftTypeConfig};
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 
 use super::effective_membership::EffectiveMembership;
 use super::generations::LoggedGenerations;
@@ -37,6 +37,8 @@ pub struct LogStore<R: Runtime> {
     log: wal::Log<R>,
     observer: Arc<dyn Observer>,
     generations: LoggedGenerations,
+    /// Has a permit unless entries were read for the state machine and are not applied yet.
+    read_ahead: Arc<Semaphore>,
     shared: Arc<Mutex<Shared<R>>>,
 }
 
@@ -73,7 +75,8 @@ impl<R: Runtime> LogStore<R> {
             effective: EffectiveMembership::default(),
         };
         let generations = LoggedGenerations::default();
-        Ok(Self { log, observer, generations, shared: Arc::new(Mutex::new(shared)) })
+        let read_ahead = Arc::new(Semaphore::new(1));
+        Ok(Self { log, observer, generations, read_ahead, shared: Arc::new(Mutex::new(shared)) })
     }
 
     fn shared(&self) -> std::sync::MutexGuard<'_, Shared<R>> {
@@ -136,6 +139,13 @@ impl<R: Runtime> LogStore<R> {
     pub fn begin_with(&self, committed: StoredMembership, effective: StoredMembership) {
         let observation = self.shared().effective.begin(committed, effective);
         self.observer.observe(observation);
+    }
+
+    /// Notes that the state machine has applied all entries that were read for it.
+    pub(super) fn applied_all(&self) {
+        if self.read_ahead.available_permits() == 0 {
+            self.read_ahead.add_permits(1);
+        }
     }
 
     /// Notes that a snapshot has replaced the entries up to `index`. [`Self::installed`] must follow.
@@ -359,6 +369,22 @@ impl<R: Runtime> RaftLogReader<TypeConfig<R>> for LogStore<R> {
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry<R>>> {
         self.read(start, end).await
+    }
+
+    /// openraft would read up to 1,024 entries of any size while the state machine waits for its disk.
+    async fn entries_stream<B>(
+        &mut self,
+        range: B,
+    ) -> impl Stream<Item = io::Result<Entry<R>>> + OptionalSend
+    where
+        B: RangeBounds<u64> + Clone + Debug + OptionalSend,
+    {
+        self.read_ahead.acquire().await.expect("the semaphore is never closed").forget();
+        let (entries, error) = match self.try_get_log_entries(range).await {
+            Ok(entries) => (entries, None),
+            Err(error) => (Vec::new(), Some(error)),
+        };
+        stream::iter(entries.into_iter().map(Ok).chain(error.map(Err)))
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<RaftVote>> {
