@@ -12,6 +12,8 @@ use tokio::sync::Notify;
 const COPY: &str = "unconfirmed-copy";
 /// The other member's id and generation follow.
 const DISPUTE: &str = "dispute-";
+/// Ends the name of a dispute over the history.
+const HISTORY: &str = "-history";
 
 /// How another member's data differs, from the weakest evidence to the strongest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,20 +63,27 @@ impl Findings {
     /// A conflict of rows needs no file, because the next snapshot shows it again.
     fn file_names(&self) -> BTreeSet<String> {
         let lasting = self.disputes.iter().filter(|(_, it)| it.conflict > Conflict::Rows);
-        let names = lasting.map(|(id, it)| format!("{DISPUTE}{id:x}-{}", it.generation));
+        let names = lasting.map(|(id, it)| {
+            let kind = if it.conflict == Conflict::History { HISTORY } else { "" };
+            format!("{DISPUTE}{id:x}-{}{kind}", it.generation)
+        });
         names.chain(self.is_copy.then(|| COPY.to_owned())).collect()
     }
 
     fn from_file_names(names: &[String]) -> Self {
         let dispute = |name: &String| {
+            let (name, conflict) = match name.strip_suffix(HISTORY) {
+                Some(name) => (name, Conflict::History),
+                None => (name.as_str(), Conflict::State),
+            };
             let (id, generation) = name.strip_prefix(DISPUTE)?.split_once('-')?;
-            let dispute =
-                Dispute { conflict: Conflict::State, generation: generation.parse().ok()? };
+            let dispute = Dispute { conflict, generation: generation.parse().ok()? };
             Some((u64::from_str_radix(id, 16).ok()?, dispute))
         };
-        let disputes: BTreeMap<_, _> = names.iter().filter_map(dispute).collect();
         let is_copy = names.iter().any(|name| name == COPY);
-        Self { checks_wanted: u64::from(is_copy || !disputes.is_empty()), disputes, is_copy }
+        let mut findings = Self { is_copy, checks_wanted: u64::from(is_copy), ..Self::default() };
+        names.iter().filter_map(dispute).for_each(|(id, dispute)| findings.add(id, dispute));
+        findings
     }
 }
 
@@ -166,15 +175,17 @@ mod tests {
     #[test]
     fn file_names_keep_all_findings_that_would_not_recur() {
         let mut findings = Findings { is_copy: true, ..Findings::default() };
-        for (member, conflict) in [(1, Conflict::Rows), (0xab, Conflict::History)] {
+        for (member, conflict) in
+            [(1, Conflict::Rows), (2, Conflict::State), (0xab, Conflict::History)]
+        {
             findings.add(member, Dispute { conflict, generation: 12 });
         }
         let mut names: Vec<_> = findings.file_names().into_iter().collect();
-        assert_eq!(names, ["dispute-ab-12", "unconfirmed-copy"]);
+        assert_eq!(names, ["dispute-2-12", "dispute-ab-12-history", "unconfirmed-copy"]);
         names.extend(["dispute-", "dispute-ab-notes", "state.redb"].map(String::from));
         let found = Findings::from_file_names(&names);
-        let dispute = Dispute { conflict: Conflict::State, generation: 12 };
-        assert_eq!((found.disputes, found.is_copy), ([(0xab, dispute)].into(), true));
+        findings.disputes.remove(&1);
+        assert_eq!((found.disputes, found.is_copy), (findings.disputes, true));
         assert_eq!(Findings::from_file_names(&[]), Findings::default());
     }
 }

@@ -61,7 +61,12 @@ impl<R: Runtime> Proposals<R> {
                 }
             }
         });
+        let applied_before = self.state.applied_index();
         let reply = proposing.await?;
+        // This member has another entry at that index, so its reads would never show the command.
+        if reply.index <= applied_before {
+            return Err(Unavailable::LeaderChanged);
+        }
         self.state.applied(reply.index).await;
         Ok((reply.index, reply.answer.ok_or(Unavailable::LeaderChanged)?))
     }

@@ -13,15 +13,12 @@ use http_body::Frame;
 use tonic::Status;
 use tonic::body::Body;
 
-const FOR_OPERATORS: [&str; 4] = [
-    "/etcdserverpb.Maintenance/",
-    "/etcdserverpb.Cluster/",
-    "/etcdserverpb.Auth/Authenticate",
-    "/grpc.health.v1.Health/",
-];
+const FOR_OPERATORS: [&str; 3] =
+    ["/etcdserverpb.Maintenance/", "/etcdserverpb.Cluster/", "/etcdserverpb.Auth/Authenticate"];
 
 /// Calls that may last for any time.
-const LASTING: [&str; 5] = [
+const LASTING: [&str; 6] = [
+    "/grpc.health.v1.Health/Watch",
     "/etcdserverpb.Watch/Watch",
     "/etcdserverpb.Lease/LeaseKeepAlive",
     "/v3lockpb.Lock/Lock",

@@ -1,5 +1,5 @@
 //! The gRPC service `grpc.health.v1.Health`. Only the empty service name (the whole server) is known, and it is
-//! always `SERVING`.
+//! always `SERVING`. A fenced member refuses these calls.
 
 use std::pin::Pin;
 

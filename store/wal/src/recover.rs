@@ -204,7 +204,7 @@ impl Scanned {
         };
         let (second, end) =
             ((start + 1).next_multiple_of(SECTOR_BYTES), start.saturating_add(length));
-        end > self.bytes.len()
+        end.next_multiple_of(ALIGN) > self.bytes.len()
             || is_blank(start, second.min(end))
             || (second..end).step_by(SECTOR_BYTES).any(|at| is_blank(at, at + SECTOR_BYTES))
     }

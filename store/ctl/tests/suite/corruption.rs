@@ -3,10 +3,9 @@
 #![expect(clippy::disallowed_methods, reason = "the members under test use real files and clocks")]
 
 use std::path::Path;
-use std::time::Duration;
 
 use detcd_ctl::offline;
-use detcd_machine::{Alarm, AlarmKind, Command, Compact, Requester};
+use detcd_machine::{Alarm, AlarmKind};
 use detcd_node::config::Config;
 use tempfile::TempDir;
 
@@ -49,7 +48,7 @@ struct Members {
 }
 
 impl Members {
-    async fn start(change: impl Fn(&mut Config)) -> Self {
+    async fn start() -> Self {
         let folder = TempDir::new().unwrap();
         let root = folder.path();
         let files = [root.join("right.db"), root.join("wrong.db")];
@@ -60,15 +59,15 @@ impl Members {
         let urls = ports.each_ref().map(Port::url);
         let mut configs = Vec::new();
         for (name, url) in names.into_iter().zip(&urls) {
-            let mut config = Config {
+            let config = Config {
                 name: name.to_owned(),
                 initial_cluster: format!("a={},b={},c={}", urls[0], urls[1], urls[2]),
                 initial_advertise_peer_urls: vec![url.clone()],
                 listen_peer_urls: vec![url.clone()],
                 listen_client_urls: vec!["http://127.0.0.1:0".to_owned()],
+                self_repair: false,
                 ..Config::default()
             };
-            change(&mut config);
             restore(&files[usize::from(name == "c")], &root.join(name), &config).await;
             configs.push(config);
         }
@@ -88,22 +87,14 @@ impl Members {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_corrupt_member_fails_the_compact_hash_check_and_the_initial_check() {
-    let mut members = Members::start(|config| {
-        config.compact_hash_check = true;
-        config.compact_hash_check_time = Duration::from_millis(100);
-    })
-    .await;
-    let replica = members.nodes[0].replica();
-    let compact = Command::Compact(Compact { revision: replica.header().revision });
-    replica.propose(Requester::Member, compact).await.unwrap().outcome.unwrap();
+async fn a_corrupt_member_gets_an_alarm_and_fails_the_initial_check() {
+    let mut members = Members::start().await;
     let wrong = members.nodes[2].replica().member_id();
     assert_eq!(members.alarms().await, [Alarm { kind: AlarmKind::Corrupt, member: wrong }]);
 
     detcd_embed::stop(members.nodes.remove(2)).await;
     let config = Config {
         initial_corrupt_check: true,
-        self_repair: false,
         listen_peer_urls: vec!["http://127.0.0.1:0".to_owned()],
         ..members.configs.remove(2)
     };
@@ -111,11 +102,4 @@ async fn a_corrupt_member_fails_the_compact_hash_check_and_the_initial_check() {
     restore(&members.folder.path().join("wrong.db"), &again, &config).await;
     let refused = member::start_with(&again, config).await.err().unwrap().to_string();
     assert!(refused.contains("found data inconsistency with peers"), "{refused}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_periodic_hash_check_raises_a_corrupt_alarm() {
-    let change = |config: &mut Config| config.corrupt_check_time = Duration::from_millis(100);
-    let members = Members::start(change).await;
-    assert_eq!(members.alarms().await[0].kind, AlarmKind::Corrupt);
 }

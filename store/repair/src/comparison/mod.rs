@@ -16,6 +16,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use detcd_raft::log_store::LogStore;
+use detcd_raft::peers::Purpose;
 use detcd_raft::{MemberNode, Raft};
 use detcd_replica::evidence::{Conflict, Dispute, Findings};
 use detcd_replica::peer::Callers;
@@ -85,6 +86,12 @@ impl<R: Runtime> Comparison<R> {
             ending: OnceLock::new(),
             has_ended: Stop::default(),
         };
+        let replica = &comparison.member.replica;
+        let disputes = replica.evidence().findings().disputes;
+        let has_other_history =
+            |id| disputes.get(&id).is_some_and(|it| it.conflict == Conflict::History);
+        let is_excluded = replica.members().iter().any(|it| has_other_history(it.id));
+        replica.set_excluded(Exclusion::OtherHistory, is_excluded);
         comparison.fence_for_disputes();
         Ok(Arc::new(comparison))
     }
@@ -250,11 +257,10 @@ impl<R: Runtime> Comparison<R> {
         let members = replica.members();
         let own = members.iter().find(|it| it.id == replica.member_id() && members.len() > 1);
         let Some(peer_urls) = own.map(|it| it.peer_urls.clone()) else { return };
-        if peer_urls.iter().any(|url| replica.config().initial_advertise_peer_urls.contains(url)) {
-            return;
-        }
         let (urls, node) = (peer_urls.join(","), MemberNode { peer_urls, awaits_vote: false });
-        let reply = self.ask(self.request(replica.member_id()), &node).await;
+        // No member has the id 0, so the metrics do not show this member as its own peer.
+        let reply = self.ask_over(0, self.request(replica.member_id()), &node).await;
+        replica.peers().forget(0, Purpose::Control);
         let lineage = replica.state().cluster_history().lineage.to_string();
         if reply.is_ok_and(|it| it.process != self.process && it.lineage == lineage) {
             self.end(format!(

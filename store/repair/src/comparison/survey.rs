@@ -85,11 +85,21 @@ impl<R: Runtime> Comparison<R> {
         request: peer::ReportRequest,
         node: &MemberNode,
     ) -> Result<peer::ReportReply, Status> {
+        self.ask_over(request.recipient, request, node).await
+    }
+
+    /// Uses the connection of the member `id`.
+    pub(super) async fn ask_over(
+        &self,
+        id: u64,
+        request: peer::ReportRequest,
+        node: &MemberNode,
+    ) -> Result<peer::ReportReply, Status> {
         let (replica, config) = (&self.member.replica, self.member.replica.config());
         let is_slow = request.wants_barrier || request.log_from > 0;
         let limit = 2 * if is_slow { config.request_timeout() } else { config.election_timeout() };
         let asking = async {
-            let channel = replica.peers().channel(request.recipient, node, Purpose::Control).await;
+            let channel = replica.peers().channel(id, node, Purpose::Control).await;
             let channel = channel.map_err(|error| Status::unavailable(error.to_string()))?;
             Ok(comparison_client_on(channel).report(request).await?.into_inner())
         };
@@ -211,7 +221,7 @@ fn relation(own: &Own, reply: &peer::ReportReply, generation: u64) -> Relation {
         // The operator has chosen this member's history. The other member finds the conflict itself.
         return match own.lineage.is_deliberate() {
             true => Relation::Silent,
-            false => Relation::OtherHistory { leads: reply.is_leader },
+            false => Relation::OtherHistory { leads: reply.is_leader && !reply.is_fenced },
         };
     }
     let lacks_entries = leads && reply.last.map_or(0, |last| last.index) < own.applied.index;

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
 
 use detcd_api::peer;
+use detcd_api::peer::report_reply::Phase;
 use detcd_raft::plausibility::NUMBER_MAX;
 use detcd_raft::{LogId, MemberNode, codec, inbound};
 use detcd_replica::Exclusion;
@@ -101,6 +102,12 @@ impl<R: Runtime> Comparison<R> {
                 }
                 _ => continue,
             };
+            // Unusable files may hold a promise that nobody can read now, and a replaced directory knows too little.
+            let is_replaced = reply.phase() == Phase::Running
+                && reply.generation < replica.peers().generation(id);
+            if is_replaced || reply.phase() == Phase::UnusableData {
+                continue;
+            }
             heard.push(id);
             if !lineage.is_related(&Lineage::parse(&reply.lineage)) {
                 continue;

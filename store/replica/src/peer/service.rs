@@ -62,13 +62,29 @@ impl<R: Runtime> Served<R> {
         vote: Option<peer::Vote>,
         check: impl FnOnce(&Receiver) -> Result<(), Flaw>,
     ) -> Result<(), Status> {
-        let receiver = {
+        let (receiver, led_term) = {
             let metrics = self.raft.metrics();
             let metrics = metrics.borrow_watched();
             let committed = metrics.local_committed.map(codec::log_id_to_peer);
-            Receiver { id: metrics.id, term: metrics.current_term, committed }
+            let stored = codec::vote_to_peer(&metrics.vote);
+            let has_led =
+                stored.committed && stored.node_id == metrics.id && !metrics.state.is_leader();
+            let receiver = Receiver { id: metrics.id, term: metrics.current_term, committed };
+            (receiver, has_led.then_some(stored.term))
         };
-        check(&receiver).map_err(|flaw| {
+        let checked = check(&receiver).and_then(|()| match vote {
+            // Voters that have lost their votes elect a second leader, whose entries have the ids of this member's. A
+            // restart makes openraft forget that it has led, so it would accept them. A new term ends the rivalry.
+            Some(vote)
+                if vote.committed && vote.node_id != receiver.id && Some(vote.term) == led_term =>
+            {
+                let raft = self.raft.clone();
+                drop(R::spawn(async move { inbound::abstain(&raft, vote.term + 1).await }));
+                Err(OTHER_HISTORY)
+            }
+            _ => Ok(()),
+        });
+        checked.map_err(|flaw| {
             self.replica.peers().report_violation(vote.map_or(0, |vote| vote.node_id), flaw);
             if flaw == OTHER_HISTORY {
                 self.replica.evidence().suspect();
@@ -221,6 +237,11 @@ impl<R: Runtime> PeerService<R> {
     }
 }
 
+/// For calls that this member answers from its own state, on behalf of the caller's client.
+fn refuse_if_fenced<R: Runtime>(replica: &Replica<R>) -> Result<(), Status> {
+    if replica.is_fenced() { Err(Status::unavailable("the leader is fenced")) } else { Ok(()) }
+}
+
 #[tonic::async_trait]
 impl<R: Runtime> Peer for PeerService<R> {
     type AppendStream = BoxStream<'static, Result<peer::AppendResponse, Status>>;
@@ -361,6 +382,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         let (caller, request) = self.open(request)?;
         let member =
             self.admit(&caller, Envelope::new(request.cluster_id, request.recipient, None))?;
+        refuse_if_fenced(&member.replica)?;
         let result = match member.lessor.renew(request.id).await {
             Ok(ttl) => Reply::Ttl(ttl.unwrap_or(0)),
             Err(error) => Reply::Error(codec::error_to_peer(&error).into()),
@@ -376,6 +398,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         let (caller, request) = self.open(request)?;
         let member =
             self.admit(&caller, Envelope::new(request.cluster_id, request.recipient, None))?;
+        refuse_if_fenced(&member.replica)?;
         let result = match member.lessor.time_to_live(request.id, request.keys).await {
             Ok(Some(TimeToLive { ttl, granted_ttl, keys })) => {
                 Reply::Lease(Lease { ttl, granted_ttl, keys })

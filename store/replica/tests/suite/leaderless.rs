@@ -209,3 +209,19 @@ fn a_restarted_follower_reports_no_leader_before_it_hears_from_one() {
         assert_eq!(status.expect("the member serves").into_inner().leader, 0);
     });
 }
+
+#[test]
+fn a_follower_that_is_cut_off_together_with_the_leader_reports_no_leader() {
+    run_client(1, ClusterConfig::with_members(5), async |cluster, host| {
+        until_led(&host).await;
+        let leader = cluster.leader().expect("somebody leads after a write");
+        let minority = vec![leader, leader % 5 + 1];
+        let majority = cluster.members().filter(|it| !minority.contains(it)).collect();
+        cluster.partition(&[minority.clone(), majority]);
+        R::sleep(5 * ELECTION_TIMEOUT).await;
+        for member in minority {
+            let status = client(&host, member).await.maintenance().status(StatusRequest {}).await;
+            assert_eq!(status.unwrap().into_inner().leader, 0, "member {member}");
+        }
+    });
+}

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use detcd_api::Client;
-use detcd_api::etcdserverpb::{MemberAddRequest, MoveLeaderRequest, PutRequest, RangeRequest};
+use detcd_api::etcdserverpb::{
+    MemberAddRequest, MoveLeaderRequest, PutRequest, RangeRequest, StatusRequest,
+};
 use detcd_raft::observer::Observation;
 use detcd_transport::Channel;
 use openraft_rt::AsyncRuntime;
@@ -54,6 +56,12 @@ impl Operator {
             self.connect(member).await.unwrap_or_else(|| panic!("member {member} is down"));
         let read = client.kv().range(request).await.expect("the member serves").into_inner();
         read.kvs.iter().map(|kv| String::from_utf8_lossy(&kv.key).into_owned()).collect()
+    }
+
+    pub(crate) async fn is_fenced(&self, member: usize) -> bool {
+        let client = self.connect(member).await.expect("the member is up");
+        let status = client.maintenance().status(StatusRequest {}).await.expect("it has a status");
+        status.into_inner().errors.iter().any(|error| error.contains("is fenced"))
     }
 
     /// Adds a voter and waits for it. Returns its number.

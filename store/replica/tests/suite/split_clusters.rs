@@ -106,7 +106,7 @@ fn k2_a_lone_founder_with_a_lost_disk_acknowledges_nothing() {
 }
 
 #[test]
-fn k2_a_founder_that_began_again_in_isolation_stops_when_its_peers_return() {
+fn k2_a_founder_that_began_again_in_isolation_is_fenced_when_its_peers_return() {
     for seed in 0..3 {
         operate(seed, 1, |operator| async move {
             let cluster = &operator.cluster;
@@ -123,23 +123,20 @@ fn k2_a_founder_that_began_again_in_isolation_stops_when_its_peers_return() {
             let term = cluster.observed().status(2).term;
             cluster.heal_all();
             wait(5).await;
+            assert!(!operator.put(1, "ghost").await);
+            cluster.kill(1);
             cluster.restart(1);
             for _ in 0..100 {
                 assert!(!operator.put(1, "ghost").await);
                 SimRuntime::sleep(Duration::from_millis(10)).await;
             }
-            let failures = operator.failures(1);
-            assert_eq!(failures.len(), 2);
-            assert!(
-                failures.iter().all(|it| it.contains("founded a second cluster")),
-                "{failures:?}"
-            );
+            assert!(operator.is_fenced(1).await);
             assert_eq!(operator.keys(2).await, ["old"]);
             assert_eq!(cluster.observed().status(2).term, term);
 
-            [2, 3].into_iter().for_each(|member| cluster.kill(member));
+            (1..=3).for_each(|member| cluster.kill(member));
             cluster.restart(1);
-            wait(2).await;
+            wait(4).await;
             assert_eq!(operator.keys(1).await, ["ghost"]);
         });
     }
@@ -160,7 +157,7 @@ fn k9_a_lone_member_that_was_forced_keeps_serving_when_former_peers_call() {
         wait(8).await;
         assert!(operator.put(1, "forced").await);
         assert_eq!(operator.keys(1).await, ["forced"]);
-        assert_eq!(operator.keys(2).await, ["old"]);
+        assert!(operator.is_fenced(2).await, "the former cluster serves a second history");
     });
 }
 
@@ -200,7 +197,7 @@ fn a_cluster_that_was_founded_again_ignores_a_member_of_its_predecessor() {
             cluster.restart(3);
             wait(10).await;
             assert_eq!(operator.keys(2).await, ["new"]);
-            assert!(cluster.is_up(3) && !operator.put(3, "late").await);
+            assert!(operator.is_fenced(3).await && !operator.put(3, "late").await);
             assert!(cluster.observed().status(3).applied <= before);
         });
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use detcd_runtime::tokio::TokioRuntime;
 use detcd_testing::disk::TestDisk;
-use detcd_wal::{Damage, Error, Identity, Log, Options, Refusal};
+use detcd_wal::{Damage, Error, Identity, Log, Options, Refusal, TORN_TAIL};
 
 use super::model::Model;
 use super::world::{
@@ -55,6 +55,12 @@ async fn recovered(files: &Files) -> Result<Model, Error> {
     Ok(model)
 }
 
+async fn leaves_doubt(files: &Files) -> bool {
+    let disk = disk_of(files);
+    open(&disk).await.unwrap().0.stop().await;
+    self::files(&disk).iter().any(|(name, _)| name == TORN_TAIL)
+}
+
 fn assert_corrupt(outcome: Result<Model, Error>, name: &str, at: usize) {
     match outcome {
         Err(Error::Corrupt { segment, offset, .. }) => {
@@ -88,7 +94,7 @@ async fn every_prefix_of_a_log_is_recovered_or_refused() {
 }
 
 #[tokio::test]
-async fn every_flipped_bit_is_refused_or_in_the_tail() {
+async fn every_flipped_bit_is_refused_or_leaves_the_member_in_doubt() {
     let (files, states) = sample().await;
     for which in 0..files.len() {
         let (name, bytes) = &files[which];
@@ -98,6 +104,9 @@ async fn every_flipped_bit_is_refused_or_in_the_tail() {
                 let mut flipped = files.clone();
                 flipped[which].1[byte] ^= 1 << bit;
                 let outcome = recovered(&flipped).await;
+                if outcome.as_ref().is_ok_and(|it| Some(it) != states.last()) {
+                    assert!(leaves_doubt(&flipped).await, "{name} flipped at {byte}");
+                }
                 judge(outcome, &files, &states, (which, byte), &all, name);
             }
         }
@@ -118,13 +127,20 @@ fn judge(
         return assert_corrupt(outcome, name, 0);
     }
     let Some(hit) = all.iter().position(|frame| byte < frame.end) else {
-        // The flipped bit is in the unused space after the last frame, so recovery must find all data.
+        // The flipped bit is in the unused space after the last frame. In the place of a further frame's head, it
+        // looks like a damaged frame.
+        let end = all.last().unwrap().end;
+        if outcome.is_err() && which + 1 == files.len() && byte < end + 20 {
+            return assert_corrupt(outcome, name, end);
+        }
         return assert_eq!(&outcome.unwrap(), complete, "{name} flipped at {byte}");
     };
     let in_tail = which + 1 == files.len() && all[hit].batch == last_batch && hit > 0;
-    if in_tail {
+    // A wrong length may reach into blank space, as the length of a torn frame does.
+    let is_length = (8..12).contains(&(byte - all[hit].offset));
+    if let (true, Ok(recovered)) = (in_tail && is_length, &outcome) {
         let expected = &states[frames_before(files, which) + hit - 1];
-        assert_eq!(&outcome.unwrap(), expected, "{name} flipped at {byte}");
+        assert_eq!(recovered, expected, "{name} flipped at {byte}");
     } else {
         assert_corrupt(outcome, name, all[hit].offset);
     }
@@ -246,17 +262,26 @@ async fn recovery_refuses_a_gap_between_entry_indexes() {
 }
 
 #[tokio::test]
-async fn a_frame_with_the_wrong_previous_checksum_is_ignored() {
-    let (files, states) = sample().await;
-    for stale in [false, true] {
+async fn a_frame_with_the_wrong_previous_checksum_is_refused() {
+    let (files, _) = sample().await;
+    let (name, bytes) = files.last().unwrap();
+    let last = *frames(bytes).last().unwrap();
+    let behind = |crc| {
         let mut files = files.clone();
-        let bytes = &mut files.last_mut().unwrap().1;
-        let behind = frames(bytes).last().unwrap().crc ^ u32::from(stale);
-        forge_behind(bytes, behind, 3, b"another vote");
-        let vote = recovered(&files).await.unwrap().vote;
-        let kept = states.last().unwrap().vote.clone();
-        assert_eq!(vote, if stale { kept } else { Some(text("another vote")) });
-    }
+        forge_behind(&mut files.last_mut().unwrap().1, crc, 3, b"another vote");
+        files
+    };
+    assert_eq!(recovered(&behind(last.crc)).await.unwrap().vote, Some(text("another vote")));
+    assert_corrupt(recovered(&behind(last.crc ^ 1)).await, name, last.end);
+}
+
+#[tokio::test]
+async fn only_a_torn_tail_leaves_the_member_in_doubt() {
+    let (mut files, _) = sample().await;
+    assert!(!leaves_doubt(&files).await);
+    let bytes = &mut files.last_mut().unwrap().1;
+    bytes.truncate(frames(bytes).last().unwrap().offset + 12);
+    assert!(leaves_doubt(&files).await);
 }
 
 #[tokio::test]

@@ -147,6 +147,25 @@ impl<R: Runtime> Opened<R> {
     }
 }
 
+async fn open_comparison<R: Runtime>(
+    replica: &Replica<R>,
+    raft: &Raft<R>,
+    (log, log_store): (&wal::Log<R>, &LogStore<R>),
+    environment: &Environment,
+    callers: Callers,
+) -> Result<Arc<Comparison<R>>, StartError> {
+    data_checks::check_owner(replica)?;
+    let parts = ComparisonParts {
+        replica: replica.clone(),
+        raft: raft.clone(),
+        log: log.clone(),
+        log_store: log_store.clone(),
+        disk: environment.disk.clone(),
+        callers,
+    };
+    Comparison::open(parts).await.map_err(rejoin::failed)
+}
+
 async fn bring_up<R: Runtime>(
     config: Config,
     environment: Environment,
@@ -172,16 +191,8 @@ async fn bring_up<R: Runtime>(
         ids,
         config.clone(),
     );
-    data_checks::check_owner(&replica)?;
-    let comparing = Comparison::open(ComparisonParts {
-        replica: replica.clone(),
-        raft: raft.clone(),
-        log: log.clone(),
-        log_store: memberships.clone(),
-        disk: environment.disk.clone(),
-        callers,
-    });
-    let comparison = comparing.await.map_err(rejoin::failed)?;
+    let logs = (&log, &memberships);
+    let comparison = open_comparison(&replica, &raft, logs, &environment, callers).await?;
     raft.run();
     begin_memberships(&raft, memberships).await?;
     log_limit::trim(&raft, config.snapshot_catchup_entries).await?;
