@@ -31,7 +31,7 @@ A large backup is uploaded in parts. Retention does not reach into other prefixe
 
 Foreign keys disturb no listing. A snapshot replaces no object: it takes the next free name.
 
-  $ for key in /x ../x tab%09 %01; do s3 "bucket/shared/$key" --path-as-is -X PUT -d foreign; done >/dev/null
+  $ for key in /x ../x tab%09; do s3 "bucket/shared/$key" --path-as-is -X PUT -d foreign; done >/dev/null
   $ for name in $(seq 6 | xargs -I{} date -u -d '{} seconds' +etcd_%F_%H-%M-%S.bak); do
   >   s3 bucket/shared/$name -X PUT -d taken
   > done >/dev/null

@@ -167,11 +167,13 @@ fn add_foreign_file(lab: &mut Lab) {
         files.snapshots.entry(backup).or_insert(b"foreign".to_vec());
         return;
     }
-    let (revision, previous) = (lab.revision + dice.below(9) as i64, dice.below(2));
+    // A foreign first file could not be told from a damaged one if no other file fits the snapshot. That is so in an
+    // empty folder, and after the snapshot was replaced.
+    let revision = lab.revision + dice.below(9) as i64;
+    let previous = dice.below(2).max(files.overwrites.into());
     let name =
         format!("{time}_{revision}_{}_{previous:08x}_{:08x}.v1", time - 1, dice.below(1 << 32));
     let name = FileName::parse(&name).expect("it is a name");
-    // In an empty folder, a foreign first file could not be told from a damaged one.
     if let Some(folder) =
         files.changes.get_mut(&backups[backups.len() - 1 - dice.index(backups.len().min(2))])
     {
