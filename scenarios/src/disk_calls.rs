@@ -10,11 +10,12 @@ pub(crate) const SEGMENTS: &str = "state-*.seg";
 
 /// The disk calls that members make, by file name pattern. The empty pattern stands for the directory. A test in
 /// `run/faults/fault_sites` compares the list with the real calls.
-const CALLED: [(&str, &[Call]); 6] = [
+const CALLED: [(&str, &[Call]); 7] = [
     ("", &[Call::List, Call::SyncDirectory]),
     ("wal-*-*.log.tmp", &[Call::Create, Call::Rename, Call::Remove, Call::Write, Call::Sync]),
     ("wal-*-*.log", &[Call::Open, Call::Remove, Call::Length, Call::Read, Call::Write, Call::Sync]),
     (IN_THE_MAKING, &[Call::Create, Call::Rename, Call::Remove, Call::Write, Call::Sync]),
+    ("unconfirmed-copy", &[Call::Create, Call::Remove]),
     ("state.redb", &[Call::Open, Call::Length, Call::Read, Call::Write, Call::Sync]),
     (
         SEGMENTS,

@@ -13,8 +13,8 @@ pub use crate::floor::{Counter, Floor};
 pub use crate::mistake::Mistake;
 pub use crate::sizes::Sizes;
 pub use crate::speeds::Speeds;
+use crate::step::{Accident, MachineFault, Maintenance, MembershipChange};
 pub use crate::step::{Action, Step};
-use crate::step::{MachineFault, Maintenance, MembershipChange};
 pub use jepsen_like::workload::{Mix, Workload};
 
 named! {
@@ -151,6 +151,18 @@ impl Plan {
         let Workload { holders, lockers, electors, .. } = self.workload;
         let grants = |step: &Step| matches!(step.action, Action::GrantLeases { .. });
         holders + lockers + electors > 0 || self.steps.iter().any(grants)
+    }
+
+    pub(crate) fn accidents(&self) -> impl Iterator<Item = &Accident> {
+        self.steps.iter().filter_map(|step| match &step.action {
+            Action::Accident(_, accident) => Some(accident),
+            _ => None,
+        })
+    }
+
+    /// Whether a step hits a volume. Such a run may have several histories, so it has checkers of its own.
+    pub fn has_accidents(&self) -> bool {
+        self.accidents().next().is_some()
     }
 
     pub fn changes_membership(&self) -> bool {

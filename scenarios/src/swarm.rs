@@ -6,8 +6,9 @@
 //! This technique is known as swarm testing. The `run` module executes the plans.
 //!
 //! Most seeds get a focused plan with one subject. Some get a short plan that mixes subjects, and a few get a long plan,
-//! for the states that only load and time produce.
+//! for the states that only load and time produce. Others get a plan with accidents of volumes.
 
+mod accidents;
 mod companions;
 mod data_corruption;
 mod disk_calls;
@@ -56,11 +57,16 @@ const CLOCK_OFFSETS: [Duration; 4] = [
 
 /// The weights of focused, short and long plans. A short plan costs about four focused ones, and a long plan fifteen.
 const WEIGHTS: [u64; 3] = [183, 16, 1];
+/// The share of the seeds whose plans have accidents of volumes. The weights above divide the other seeds.
+const ACCIDENTS_PERCENT: u64 = 15;
 /// The steps that long plans draw follow each other this many times faster in the other plans.
 const SPEED_UP: u32 = 2;
 
 pub fn plan(seed: u64) -> Plan {
     let streams = Streams::new(seed);
+    if Dice::new(source(&streams, "swarm has accidents")).percent(ACCIDENTS_PERCENT) {
+        return accident_plan(seed);
+    }
     let mut plan = match Dice::new(source(&streams, "swarm length")).weighted(&WEIGHTS) {
         0 => focused::plan(&streams),
         1 => short_plan(seed),
@@ -70,6 +76,11 @@ pub fn plan(seed: u64) -> Plan {
     plan.cluster.self_repair |=
         !plan.cluster.has_epilogue() && Dice::new(source(&streams, "self-repair")).percent(50);
     plan
+}
+
+/// Draws a plan in which volumes are lost, returned, mixed up or damaged, while members come and go.
+pub fn accident_plan(seed: u64) -> Plan {
+    accidents::plan(Dice::new(source(&Streams::new(seed), "swarm accidents")))
 }
 
 /// Draws a plan with a few clients and a few episodes.
@@ -140,6 +151,11 @@ pub(crate) fn with_new_ending(plan: &Plan, mut dice: Dice) -> Plan {
         [Action::Heal, Action::Restart(Who::All)]
             .map(|action| Step { at: repair..=repair, action }),
     );
+    if plan.has_accidents() {
+        let (ending, duration) = accidents::steps(dice, plan.cluster.members, repair);
+        steps.extend(ending);
+        return Plan { steps, duration, ..plan.clone() };
+    }
     let (ending, duration) = episodes::Episodes::draw(dice, &plan.cluster, &plan.workload);
     steps.extend(
         ending
@@ -152,7 +168,9 @@ pub(crate) fn with_new_ending(plan: &Plan, mut dice: Dice) -> Plan {
 
 /// Returns the kinds of steps that occur in random plans and appear in coverage statistics.
 pub fn kinds() -> BTreeSet<StepKind> {
-    let steps = (0..KINDS_SEEDS).flat_map(|seed| short_plan(seed).steps);
+    let steps = (0..KINDS_SEEDS)
+        .flat_map(|seed| [short_plan(seed), accident_plan(seed)])
+        .flat_map(|plan| plan.steps);
     steps.filter(|step| step.action.is_class()).map(|step| step.action.kind()).collect()
 }
 
@@ -225,7 +243,7 @@ fn electors(dice: &mut Dice) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use super::{NAME, long_plan, plan, short_plan};
+    use super::{NAME, accident_plan, long_plan, plan, short_plan};
     use crate::script::parse;
 
     #[test]
@@ -236,7 +254,9 @@ mod tests {
 
     #[test]
     fn every_plan_is_a_script() {
-        for plan in (0..300).flat_map(|seed| [plan(seed), short_plan(seed), long_plan(seed)]) {
+        for plan in (0..300)
+            .flat_map(|seed| [plan(seed), short_plan(seed), long_plan(seed), accident_plan(seed)])
+        {
             let text = plan.to_string();
             let again = parse(NAME, &text).unwrap_or_else(|error| panic!("{error} in\n{text}"));
             assert_eq!(again, plan);

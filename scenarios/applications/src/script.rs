@@ -83,7 +83,7 @@ pub(crate) fn is_supported(kind: StepKind) -> bool {
     match kind {
         StepKind::Machine(_) | StepKind::Link(_) => true,
         StepKind::Other(kind) => matches!(kind, Compact | Heal | Remember | Restart),
-        StepKind::Membership(_) | StepKind::Upkeep(_) => false,
+        StepKind::Membership(_) | StepKind::Upkeep(_) | StepKind::Accident(_) => false,
     }
 }
 

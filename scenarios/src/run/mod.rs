@@ -8,6 +8,7 @@
 //!
 //! The `campaign` module combines runs and builds their reports.
 
+mod accidents;
 mod background;
 mod checks;
 mod cluster;

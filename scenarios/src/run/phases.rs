@@ -20,6 +20,7 @@ use sim::network::NetworkOptions;
 use sim::trace::{Digest, Origin, Recording};
 use sim::{SimRuntime, Trace, World};
 
+use super::accidents::Accidents;
 use super::background::Background;
 use super::checks::accounts;
 use super::checks::allowed_stops::is_full_disk;
@@ -157,6 +158,7 @@ pub struct Run {
     changes: Changes,
     pub recorder: Recorder,
     findings: Findings,
+    accidents: Option<Accidents>,
     account_rounds: Arc<AtomicU64>,
     panics: Option<Slot>,
     branch: Option<Branch>,
@@ -193,7 +195,19 @@ impl Run {
         let changes = Changes::new(world.clone(), members.clone(), findings.clone());
         let (panics, branch) = (options.panics.clone(), options.branch);
         let account_rounds = Arc::default();
-        Self { world, plan, members, changes, recorder, findings, account_rounds, panics, branch }
+        let accidents = plan.has_accidents().then(|| Accidents::new(&plan, &members, &findings));
+        Self {
+            world,
+            plan,
+            members,
+            changes,
+            recorder,
+            findings,
+            accidents,
+            account_rounds,
+            panics,
+            branch,
+        }
     }
 
     pub fn cluster(&self) -> &Cluster {
@@ -209,7 +223,11 @@ impl Run {
             judge::options(&self.plan),
         );
         let (panic, stopped) = {
-            let (phases, watching) = (pin!(self.phases()), pin!(monitor.watch()));
+            let watching = match &self.accidents {
+                Some(accidents) => Either::Left(accidents.watch()),
+                None => Either::Right(monitor.watch()),
+            };
+            let (phases, watching) = (pin!(self.phases()), pin!(watching));
             let panicked = pin!(self.world.first_panic());
             match future::select(panicked, future::select(phases, watching)).await {
                 Either::Left((panic, _)) => (Some(panic), None),
@@ -251,7 +269,29 @@ impl Run {
         self.findings.add(MEMBER_PANIC, message);
     }
 
+    async fn phases_with_accidents(&self, accidents: &Accidents) {
+        if !self.first_leader().await {
+            return;
+        }
+        accidents.founders_serve(self.recovery_limit()).await;
+        let (crew, checker) = (self.workload_crew(None), self.machine("checker"));
+        let watchers = crew.watchers(&Progress::default(), &StopSign::default());
+        let (clients, holders) =
+            (crew.clients_sending(&self.plan.cluster.only_requests), crew.holders());
+        self.steps().run(&self.plan).await;
+        accidents.correct_mix_ups();
+        self.heal();
+        clients.stop().await;
+        holders.stop().await;
+        let sessions = self.members.all().map(|_| crew.session(&checker)).collect();
+        accidents.recover(&self.plan, sessions, self.recovery_limit()).await;
+        watchers.stop().await;
+    }
+
     async fn phases(&self) {
+        if let Some(accidents) = &self.accidents {
+            return self.phases_with_accidents(accidents).await;
+        }
         discovery::discover(&self.members, &self.findings).await;
         if self.founders_have_started().await && self.users_are_set_up().await {
             if self.plan.resizes_cluster() {
@@ -405,6 +445,7 @@ impl Run {
             selector: Selector::new(self.members.clone()),
             sessions: (0..needed).map(session).collect(),
             requests: Background::default(),
+            accidents: self.accidents.clone(),
             keys: self.plan.workload.keys,
             findings: self.findings.clone(),
             maintenance_client,
@@ -468,8 +509,9 @@ impl Run {
 
     /// Builds the results from the members' `records`, which end before a mistake or a drill.
     fn finish_with(self, records: &[Record], stopped: Option<Violation>) -> Ran {
+        self.accidents.iter().for_each(|it| it.judge(&self.plan, &self.recorder, records));
         let excused_stops = self.judge_stops(records);
-        self.judge_starts(records);
+        self.judge_starts(self.accidents.as_ref().map_or(records, |it| it.before(records)));
         for (at, message) in misdirected_writes::undetected(&self.members) {
             self.findings.add_at(at, "undetected damage", message);
         }

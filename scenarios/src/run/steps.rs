@@ -6,6 +6,7 @@ use jepsen_like::history::{CompactRequest, Request};
 use openraft_rt::AsyncRuntime;
 use sim::{SimRuntime, World};
 
+use super::accidents::Accidents;
 use super::background::Background;
 use super::checks::findings::Findings;
 use super::checks::healthy_cluster::{self, may_depose, settling_time};
@@ -19,7 +20,7 @@ use super::selection::Selector;
 use super::step_counts::no_match;
 use crate::dice::Dice;
 use crate::plan::Plan;
-use crate::step::{Action, GRANTERS, OtherKind, Probe, Who};
+use crate::step::{Accident, Action, GRANTERS, OtherKind, Probe, Who};
 use crate::workload::{Session, StopSign, burst, grant_many};
 
 pub struct Steps {
@@ -30,6 +31,8 @@ pub struct Steps {
     /// Sessions for the steps that send requests.
     pub(super) sessions: Vec<Session>,
     pub(super) requests: Background,
+    /// `None` if the plan has no accidents.
+    pub(super) accidents: Option<Accidents>,
     pub(super) keys: usize,
     pub(super) findings: Findings,
     /// The machine that sends maintenance requests, if the plan has any.
@@ -77,6 +80,7 @@ impl Steps {
     async fn perform(&mut self, action: &Action, dice: &mut Dice) {
         match action {
             Action::Machine(who, fault) => self.hit_machines(who, fault, dice).await,
+            Action::Accident(who, accident) => self.hit_volumes(who, accident, dice).await,
             Action::Link(fault) => self.hit_links(fault, dice).await,
             Action::Membership(change) => self.membership(change, dice).await,
             Action::Upkeep(who, upkeep) => self.upkeep(who, *upkeep, dice).await,
@@ -96,6 +100,13 @@ impl Steps {
             Action::Serves { probe, via, within } => {
                 self.serves(*probe, via.as_ref(), *within, dice).await
             }
+        }
+    }
+
+    async fn hit_volumes(&self, who: &Who, accident: &Accident, dice: &mut Dice) {
+        let accidents = self.accidents.as_ref().expect("the plan has accidents");
+        for member in self.selector.resolve(who, dice).await {
+            accidents.strike(member, accident, dice).await;
         }
     }
 

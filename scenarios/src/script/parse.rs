@@ -8,8 +8,8 @@ use scenario_language::{Cursor, ParseError, ParseErrors, Parsed, Scope, suggesti
 use super::settings::REQUEST_BYTES_MAX;
 use crate::plan::{ClusterPlan, Counter, Floor, Plan, Workload};
 use crate::step::{
-    Action, LinkFault, MachineFault, MembershipChange, OtherKind, Probe, Reload, Step, StepKind,
-    Trigger,
+    Accident, Action, LinkFault, MachineFault, MembershipChange, OtherKind, Probe, Reload, Step,
+    StepKind, Trigger,
 };
 
 /// The maximum number of requests or leases that one step may create. The run's history keeps all of them in memory.
@@ -64,6 +64,7 @@ pub fn parse(name: &str, text: &str) -> Result<Plan, ParseErrors> {
             Parser::check_clocks,
             Parser::check_speeds,
             Parser::check_combinations,
+            Parser::check_accidents,
         ];
         errors.extend(parser.late_steps());
         errors.extend(checks.iter().filter_map(|check| check(&parser).err()));
@@ -145,6 +146,10 @@ impl Parser {
             StepKind::Machine(kind) => {
                 let who = self.scope().who_before(kind.leading_numbers(), line)?;
                 Action::Machine(who, MachineFault::parse(kind, line)?)
+            }
+            StepKind::Accident(kind) => {
+                let saved = self.plan.accidents().filter_map(Accident::saves).collect::<Vec<_>>();
+                Action::Accident(self.scope().who(line)?, Accident::parse(kind, &saved, line)?)
             }
             StepKind::Link(kind) => Action::Link(LinkFault::parse(kind, &self.scope(), line)?),
             StepKind::Membership(kind) => {

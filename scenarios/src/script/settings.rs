@@ -10,7 +10,7 @@ use scenario_language::{Cursor, MEMBERS_MAX, ParseError, Parsed, Span, suggestio
 
 use super::parse::Parser;
 use crate::plan::{Drill, Mistake, Mix, Plan, Proxy, RequestNumber};
-use crate::step::StepKind;
+use crate::step::{Action, StepKind};
 
 /// The shortest auto-compaction period. Members sample the revision ten times per period, and a sample takes at least a
 /// few milliseconds.
@@ -216,6 +216,37 @@ impl Parser {
             },
         );
         error.map_or(Ok(()), Err)
+    }
+
+    /// Refuses the settings and steps whose checks assume one history, or a quorum of intact disks.
+    pub(super) fn check_accidents(&self) -> Parsed<()> {
+        const EXCLUDED: [&str; 11] = [
+            "audit",
+            "backups",
+            "discovery",
+            "drill",
+            "late-founder",
+            "mistake",
+            "overwrites",
+            "proxy",
+            "quota",
+            "raise-corrupt",
+            "users",
+        ];
+        let is_excluded = |action: &Action| match action {
+            Action::Machine(_, fault) => fault.destroys_data(),
+            Action::Reload(_, reload) => reload.quota.is_some(),
+            Action::Membership(_) => true,
+            _ => EXCLUDED.contains(&action.kind().name()),
+        };
+        let settings = EXCLUDED.iter().filter_map(|word| Some((*word, *self.settings.get(word)?)));
+        let steps =
+            self.plan.steps.iter().zip(&self.lines).filter(|(it, _)| is_excluded(&it.action));
+        let mut all = settings.chain(steps.map(|(step, line)| (step.action.kind().name(), *line)));
+        all.next().filter(|_| self.plan.has_accidents()).map_or(Ok(()), |(word, line)| {
+            let reason = format!("this `{word}` cannot be combined with accidents of volumes");
+            Err(ParseError { line, reason })
+        })
     }
 
     fn has_offsets(&self) -> bool {

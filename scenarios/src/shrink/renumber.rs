@@ -6,6 +6,7 @@ use crate::step::{Action, LinkEnd, LinkFault, Split, Who};
 pub(super) fn renumber(action: &mut Action, members: usize) {
     match action {
         Action::Machine(who, _)
+        | Action::Accident(who, _)
         | Action::Upkeep(who, _)
         | Action::Restart(who)
         | Action::Reload(who, _)

@@ -6,6 +6,7 @@ use std::fmt::{self, Display, Formatter};
 
 use scenario_language::{Harm, LinkFaultKind, named};
 
+use super::accident::AccidentKind;
 use super::machine_fault::MachineFaultKind;
 use super::maintenance::Maintenance;
 use super::membership_change::MembershipChangeKind;
@@ -19,6 +20,7 @@ pub enum StepKind {
     Membership(MembershipChangeKind),
     Upkeep(Maintenance),
     Other(OtherKind),
+    Accident(AccidentKind),
 }
 
 named! {
@@ -47,6 +49,7 @@ impl StepKind {
             Self::Membership(kind) => kind.name(),
             Self::Upkeep(kind) => kind.name(),
             Self::Other(kind) => kind.name(),
+            Self::Accident(kind) => kind.name(),
         }
     }
 
@@ -56,6 +59,7 @@ impl StepKind {
             .chain(MembershipChangeKind::ALL.iter().copied().map(Self::Membership))
             .chain(Maintenance::ALL.iter().copied().map(Self::Upkeep))
             .chain(OtherKind::ALL.iter().copied().map(Self::Other))
+            .chain(AccidentKind::ALL.iter().copied().map(Self::Accident))
     }
 
     pub fn of(name: &str) -> Option<Self> {
@@ -67,6 +71,7 @@ impl StepKind {
         match self {
             Self::Machine(kind) => Some(kind.harm()),
             Self::Link(kind) => Some(kind.harm()),
+            Self::Accident(kind) => kind.harm(),
             Self::Membership(_) | Self::Upkeep(_) | Self::Other(_) => None,
         }
     }
@@ -99,6 +104,12 @@ impl Borrow<str> for StepKind {
 impl From<MachineFaultKind> for StepKind {
     fn from(kind: MachineFaultKind) -> Self {
         Self::Machine(kind)
+    }
+}
+
+impl From<AccidentKind> for StepKind {
+    fn from(kind: AccidentKind) -> Self {
+        Self::Accident(kind)
     }
 }
 
@@ -136,6 +147,7 @@ mod tests {
             .chain(MembershipChangeKind::ALL.iter().copied().map(StepKind::Membership))
             .chain(Maintenance::ALL.iter().copied().map(StepKind::Upkeep))
             .chain(OtherKind::ALL.iter().copied().map(StepKind::Other))
+            .chain(AccidentKind::ALL.iter().copied().map(StepKind::Accident))
             .collect();
         assert!(all.iter().all(|kind| StepKind::of(kind.name()) == Some(*kind)), "{all:?}");
         assert_eq!(all.iter().collect::<BTreeSet<_>>().len(), all.len());

@@ -180,6 +180,10 @@ impl MachineFault {
         }
     }
 
+    pub(crate) fn destroys_data(&self) -> bool {
+        matches!(self, Self::Damage { .. } | Self::MisdirectWrite { .. } | Self::LoseDisk)
+    }
+
     /// Whether the fault takes effect only at the next matching disk call. That call may never happen.
     pub fn waits(&self) -> bool {
         matches!(

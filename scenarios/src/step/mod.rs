@@ -3,6 +3,7 @@
 //! Each family of steps has a file with its names and parameters, and their syntax in scripts. Selections and
 //! the faults of links come from `scenario-language`. The `run` module executes the steps.
 
+mod accident;
 mod kind;
 mod machine_fault;
 mod maintenance;
@@ -19,6 +20,7 @@ pub use scenario_language::{
     Amount, Degradation, Harm, LinkEnd, LinkFault, LinkFaultKind, Pool, Split, Who,
 };
 
+pub use self::accident::{Accident, AccidentKind, VolumeDamage};
 pub use self::kind::{OtherKind, StepKind};
 pub use self::machine_fault::{Damage, MachineFault, MachineFaultKind};
 pub use self::maintenance::{Maintenance, Maintenance as Upkeep};
@@ -44,6 +46,8 @@ pub struct Step {
 pub enum Action {
     /// Injects a fault into the machines of the selected members.
     Machine(Who, MachineFault),
+    /// Copies, replaces or damages the volumes of the selected members.
+    Accident(Who, Accident),
     Link(LinkFault),
     /// Changes the membership after all earlier changes are complete.
     Membership(MembershipChange),
@@ -122,6 +126,7 @@ impl Action {
     pub fn kind(&self) -> StepKind {
         StepKind::Other(match self {
             Self::Machine(_, fault) => return StepKind::Machine(fault.kind()),
+            Self::Accident(_, accident) => return StepKind::Accident(accident.kind()),
             Self::Link(fault) => return StepKind::Link(fault.kind()),
             Self::Membership(change) => return StepKind::Membership(change.kind()),
             Self::Upkeep(_, upkeep) => return StepKind::Upkeep(*upkeep),
@@ -162,9 +167,11 @@ impl Action {
     pub fn is_told_later(&self) -> bool {
         match self {
             Self::Machine(_, fault) => fault.waits(),
-            Self::Membership(_) | Self::Reload(..) | Self::Upkeep(..) | Self::Compact { .. } => {
-                true
-            }
+            Self::Accident(..)
+            | Self::Membership(_)
+            | Self::Reload(..)
+            | Self::Upkeep(..)
+            | Self::Compact { .. } => true,
             _ => false,
         }
     }
@@ -177,7 +184,7 @@ impl Action {
     /// Whether the step is a fault. Steps that end a fault, send requests or check the cluster are not faults.
     pub fn hurts(&self) -> bool {
         match self {
-            Self::Machine(..) | Self::Link(_) => true,
+            Self::Machine(..) | Self::Accident(..) | Self::Link(_) => true,
             Self::Membership(change) => change.hurts(),
             _ => false,
         }
@@ -200,6 +207,7 @@ impl Display for Action {
         let kind = self.kind();
         match self {
             Self::Machine(who, fault) => fault.print(who, out),
+            Self::Accident(who, accident) => accident.print(who, out),
             Self::Link(fault) => write!(out, "{fault}"),
             Self::Membership(change) => write!(out, "{change}"),
             Self::Upkeep(who, _) | Self::Restart(who) => write!(out, "{kind} {who}"),

@@ -114,9 +114,9 @@ fn later_commands_keep_the_results_of_a_killed_campaign() {
 #[test]
 fn a_history_is_judged_as_its_run_was() {
     let folder = folder("judge");
-    let path = folder.join("swarm-7.jsonl");
-    let plan = find("swarm").expect("it is there").plan(7);
-    let ran = simulate(&plan, 7, &Options::default());
+    let path = folder.join("swarm-2.jsonl");
+    let plan = find("swarm").expect("it is there").plan(2);
+    let ran = simulate(&plan, 2, &Options::default());
     let mut writer = Writer::new(Vec::new());
     writer.write_all(&ran.history).expect("writing to a Vec does not fail");
     let whole = writer.finish().expect("flushing a Vec does not fail");

@@ -1,5 +1,6 @@
 //! All integration tests, in one binary because linking against the store is slow.
 
+mod accidents;
 mod accounts;
 mod branches;
 mod command;

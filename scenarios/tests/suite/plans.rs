@@ -12,7 +12,8 @@ fn swarm_seeds_keep_their_plans() {
         insta::assert_snapshot!(format!("swarm-{seed}"), swarm::long_plan(seed).to_string());
     }
     insta::assert_snapshot!("short-1", swarm::short_plan(1).to_string());
-    insta::assert_snapshot!("focused-1", swarm::plan(1).to_string());
+    insta::assert_snapshot!("accidents-1", swarm::plan(1).to_string());
+    insta::assert_snapshot!("focused-2", swarm::plan(2).to_string());
 }
 
 #[test]

@@ -100,7 +100,8 @@ pub fn check<'h>(
     Analysis { verdict: findings.verdict(), committed: Some(committed), statistics }
 }
 
-fn count(operations: &Operations<'_>) -> Statistics {
+/// Counts the operations by their outcomes.
+pub fn count(operations: &Operations<'_>) -> Statistics {
     let mut statistics = Statistics { operations: operations.list.len(), ..Statistics::default() };
     for operation in &operations.list {
         match operation.outcome {
@@ -123,7 +124,7 @@ pub(super) fn is_local_answer(request: &Request, response: &Response) -> bool {
 }
 
 /// Whether the revision in a response is the operation's place in the global order.
-pub(super) fn is_anchored_answer(request: &Request, response: &Response) -> bool {
+pub fn is_anchored_answer(request: &Request, response: &Response) -> bool {
     matches!(
         anchor::effect(request, response),
         Some(anchor::Effect::WriterCount | anchor::Effect::Saw)

@@ -3,6 +3,9 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use jepsen_like::checker::Violation;
+use jepsen_like::finding;
+use jepsen_like::history::{Event, History};
 use reports::{Finding, When};
 use sim::World;
 
@@ -43,6 +46,23 @@ impl Findings {
     /// Adds a problem that occurred at an earlier time.
     pub(crate) fn add_at(&self, at: Duration, checker: &str, message: String) {
         self.push(checker, message, When::at(micros(at)));
+    }
+
+    /// Runs a history checker on events with true times. Its message gets the times of the script.
+    pub(crate) fn check(
+        &self,
+        mut events: Vec<Event>,
+        check: impl FnOnce(&History) -> Option<Violation>,
+    ) {
+        let origin = micros(self.world.trace().origin().true_time());
+        events.iter_mut().for_each(|event| event.count_from(origin));
+        let history = History::from(events);
+        let Some(violation) = check(&history) else { return };
+        let mut finding = finding(&violation, &history);
+        if let Some(when) = &mut finding.when {
+            (when.began_us, when.noticed_us) = (when.began_us + origin, when.noticed_us + origin);
+        }
+        self.list.lock().unwrap_or_else(PoisonError::into_inner).push(finding);
     }
 
     pub(crate) fn list(&self) -> Vec<Finding> {

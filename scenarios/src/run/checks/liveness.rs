@@ -4,6 +4,8 @@
 
 use std::time::Duration;
 
+use detcd_node::runtime::Disk;
+use detcd_node::wal::TORN_TAIL;
 use jepsen_like::history::{Blob, LeaseRequest, LeaseResponse, RangeRequest, Request, Response};
 use openraft_rt::AsyncRuntime;
 use sim::{SimRuntime, World};
@@ -116,7 +118,24 @@ impl Liveness {
         for member in
             self.healed.iter().filter(|member| !self.members.status(**member).is_removed())
         {
+            self.end_doubt(*member);
             self.members.processes.restart(*member);
+        }
+    }
+
+    /// A member with a torn tail may wait for a voter that never answers. The manual then removes a file.
+    fn end_doubt(&self, member: usize) {
+        let host = self.members.host(member);
+        let is_overdue = self.world.true_time() > self.asked_from + self.limit / 3;
+        let is_in_doubt = || host.disk().names().iter().any(|name| name == TORN_TAIL);
+        let is_absent = |other| {
+            let has_no_data = self.members.cluster.look(other, 0).is_none();
+            other != member && (!self.healed.contains(&other) || has_no_data)
+        };
+        if is_overdue && is_in_doubt() && self.members.all().any(is_absent) {
+            self.members.processes.kill(member);
+            let disk = host.disk().mount();
+            disk.remove(TORN_TAIL).and_then(|()| disk.sync_dir()).expect("the disk is healed");
         }
     }
 
@@ -301,7 +320,7 @@ impl Liveness {
     }
 }
 
-pub(super) fn everything(serializable: bool, revision: i64) -> Request {
+pub(crate) fn everything(serializable: bool, revision: i64) -> Request {
     Request::Range(RangeRequest {
         key: Blob::from(vec![0]),
         range_end: Blob::from(vec![0]),

@@ -58,6 +58,29 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "recovered commit" => "A restarted member knows the commit index that its log has stored.",
         "settled disk" => "An idle member's commits, purges and compactions reach its disk.",
         "undetected damage" => "A member detects damaged data before it uses that data.",
+        _ => return rule_under_accidents(checker),
+    })
+}
+
+fn rule_under_accidents(checker: &str) -> Option<&'static str> {
+    Some(match checker {
+        "foreign volume" => "A member does not serve with the files of another member.",
+        "full volume" => "A member deletes its damaged files before it stops for lack of space.",
+        "last copy" => "The store never removes the last copy of acknowledged data.",
+        "liveness: accidents" => {
+            "A cluster with one history and an intact quorum serves again by itself."
+        }
+        "lost write" => "An acknowledged write is lost only if no member could have known of it.",
+        "no quorum" => {
+            "A member without a quorum reports no leader, and ends the watches that need one."
+        }
+        "one history" => {
+            "Members follow one history, unless none of them could have noticed an accident."
+        }
+        "silent split" => {
+            "Connected members do not serve two histories, and report their conflict."
+        }
+        "true value" => "A changed value never replaces the true value on another member.",
         _ => return None,
     })
 }

@@ -253,6 +253,14 @@ impl FaultLog {
         self.history.lock().lasts(fault)
     }
 
+    /// Whether `is_meant` accepts an active fault. Its second argument tells whether the fault degrades a disk, a
+    /// clock, a link or a process, as opposed to stopping or cutting it.
+    pub(crate) fn any_active(&self, is_meant: impl Fn(&FaultRecord, bool) -> bool) -> bool {
+        let history = self.history.lock();
+        let mut open = history.open.iter();
+        open.any(|(id, hold)| is_meant(&history.faults[id.0], *hold != EndCondition::Place))
+    }
+
     /// Whether a new fault in `slot` would replace an active fault.
     pub(crate) fn is_occupied(&self, slot: Slot) -> bool {
         self.history.lock().open.values().any(|hold| *hold == EndCondition::Cure(Some(slot)))

@@ -31,7 +31,7 @@ impl Steps {
     /// Injects a fault into the machines of the selected members.
     pub(crate) async fn hit_machines(&self, who: &Who, fault: &MachineFault, dice: &mut Dice) {
         let members = &self.members;
-        if destroys_data(fault) && !self.changes.is_idle() {
+        if fault.destroys_data() && !self.changes.is_idle() {
             // The quorum of the next membership may depend on this disk, even if the current quorum does not.
             members.steps.skip_current(CHANGING.to_owned());
             return;
@@ -131,13 +131,6 @@ impl Steps {
             members.log.end(fault);
         }));
     }
-}
-
-fn destroys_data(fault: &MachineFault) -> bool {
-    matches!(
-        fault,
-        MachineFault::Damage { .. } | MachineFault::MisdirectWrite { .. } | MachineFault::LoseDisk
-    )
 }
 
 /// The slot that `fault` occupies. A new fault replaces the earlier fault in the same slot.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::{AlarmMember, AlarmRequest, AlarmType, CompactionRequest};
 use detcd_machine::{KeyValue, Revision, Row};
@@ -67,7 +68,8 @@ impl CarelessOperator {
 
         self.cluster().kill(follower);
         let disk = self.members.host(follower).disk().clone();
-        send_wrapper::SendWrapper::new(edit(Arc::new(disk.mount()), revision))
+        let row = |_: &[_]| Some(Revision { main: revision, sub: 0 });
+        send_wrapper::SendWrapper::new(edit_value(Arc::new(disk.mount()), row, "wrong".into()))
             .await
             .ok_or(Trouble::Unsuitable)?;
         disk.kill();
@@ -115,8 +117,12 @@ impl CarelessOperator {
     }
 }
 
-/// Replaces the value that was put at `revision`. Returns `None` if the database lacks that value.
-async fn edit(disk: Arc<dyn Disk>, revision: i64) -> Option<()> {
+/// Replaces the value of the row that `choose` selects, and returns its revision. `None` if there is no such value.
+pub(crate) async fn edit_value(
+    disk: Arc<dyn Disk>,
+    choose: impl FnOnce(&[(Revision, Row)]) -> Option<Revision>,
+    value: Bytes,
+) -> Option<Revision> {
     let identity = Log::<SimRuntime>::identify(disk.clone()).await.ok()??;
     let (log, _) =
         Log::<SimRuntime>::open(disk.clone(), identity, wal::Options::default()).await.ok()?;
@@ -130,15 +136,16 @@ async fn edit(disk: Arc<dyn Disk>, revision: i64) -> Option<()> {
     let mut pinned = storage.pinned::<Vec<(Revision, Row)>>().await.ok()?;
     let mut rows = pinned.rows(ChunkSize { rows: usize::MAX, bytes: usize::MAX }).await.ok()??;
     storage.stop().await;
-    let (_, Row::Value(kv)) = rows.iter_mut().find(|(at, _)| at.main == revision)? else {
+    let revision = choose(&rows)?;
+    let (_, Row::Value(kv)) = rows.iter_mut().find(|(at, _)| *at == revision)? else {
         return None;
     };
-    *kv = Arc::new(KeyValue { value: "wrong".into(), ..KeyValue::clone(kv) });
+    *kv = Arc::new(KeyValue { value, ..KeyValue::clone(kv) });
     for name in disk.list().ok()?.iter().filter(|name| storage::owns(name)) {
         disk.remove(name).ok()?;
     }
     let mut builder = StateBuilder::new(&*disk, identity).ok()?;
     builder.meta(pinned.meta().iter().cloned());
     rows.iter().try_for_each(|(at, row)| builder.row(*at, row.into())).ok()?;
-    builder.finish(pinned.last_applied()).ok()
+    builder.finish(pinned.last_applied()).ok().map(|()| revision)
 }

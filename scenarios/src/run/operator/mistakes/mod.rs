@@ -17,7 +17,8 @@ use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use sim::cluster::{ClientHost, Cluster};
 
-pub(super) use self::files::{Files, files_of, write_all};
+pub(in crate::run) use self::edited_database::edit_value;
+pub(in crate::run) use self::files::{Files, files_of, write_all};
 use crate::dice::Dice;
 use crate::plan::Mistake;
 use crate::run::cluster::members::Members;

@@ -14,7 +14,7 @@ use sim::log::Transcript;
 use tonic::{Code, Status};
 
 use super::peer_calls::{Caller, METHODS, STRANGER, StandIn};
-use super::{Experiment, Lab, failure, put, settings, wait};
+use super::{Experiment, Lab, put, settings, wait};
 use crate::run::operator::drills::requests::{accepted, succeed, urls};
 use crate::run::operator::drills::rogue_snapshots::{META, Snapshot};
 use crate::run::operator::drills::within;
@@ -233,22 +233,18 @@ async fn send_snapshot(
     leader.caller.call("Snapshot", chunk).await
 }
 
-/// No leader sends a snapshot that lowers the revision. The member stops with an error, because its watchers cannot
-/// continue.
+/// No leader sends a snapshot that lowers the revision. The member refuses it, and keeps its data.
 async fn older_revision(lab: Lab) -> Checked {
     let revision = put(&lab.ready().await?, "a", 0).await?;
     lab.await_service(2).await?;
     let (leader, voters) = (lab.stand_in(2).await?, [1, 2, 3].map(|member| lab.id(member)));
     lab.members.cluster.isolate(2);
     lab.members.cluster.observed().tolerate_violations();
-    lab.members.may_stop(2, None);
-    // The member may stop before it answers.
-    _ = send_snapshot(&leader, 10, revision - 1, &voters, STRANGER).await;
-    lab.await_exit(2).await?;
-    let records = lab.members.records();
-    let error = records.iter().find_map(failure);
-    require(error.is_some_and(|it| it.contains("older than the member's")), || {
-        format!("the member ends with {error:?}")
+    let given = send_snapshot(&leader, 10, revision - 1, &voters, STRANGER).await;
+    let is_refused =
+        given.as_ref().is_err_and(|it| it.message().contains("lacks applied revisions"));
+    require(is_refused && lab.members.status(2).revision == revision, || {
+        format!("an older snapshot gives {given:?}")
     })
 }
 

@@ -80,7 +80,13 @@ async fn perform(mut lab: Lab) -> Checked {
     let listed = succeed("the alarms", client.maintenance().alarm(AlarmRequest::default())).await?;
     let mut raised: Vec<u64> = listed.alarms.iter().map(|alarm| alarm.member_id).collect();
     raised.sort_unstable();
-    require(raised == due, || {
+    // An alarm makes all members compare their data. Then every member without a majority gets an alarm.
+    let lacks_majority = |id: &u64| {
+        let equal = values.values().filter(|value| Some(*value) == values.get(id));
+        2 * equal.count() <= members.len()
+    };
+    let is_justified = |id| due.contains(id) || (!due.is_empty() && lacks_majority(id));
+    require(due.iter().all(|id| raised.contains(id)) && raised.iter().all(is_justified), || {
         format!("the values {values:x?} raise alarms for {raised:x?} instead of {due:x?}")
     })
 }

@@ -46,7 +46,11 @@ fn handler(respond: Respond) -> Handler {
     Handler::from_fn(move |request| {
         let path = request.uri().path();
         let method = METHODS.iter().chain(&*PEER_METHODS).find(|it| methods::grpc_path(it) == path);
-        let call = Call { method: method.expect("callers know the API"), respond: respond.clone() };
+        let Some(method) = method else {
+            // Like a member of an earlier release, an impostor has no further services.
+            return ready(Ok(Status::unimplemented(path).into_http())).boxed();
+        };
+        let call = Call { method, respond: respond.clone() };
         async move { Ok(Grpc::new(Verbatim).streaming(call, request).await) }.boxed()
     })
 }

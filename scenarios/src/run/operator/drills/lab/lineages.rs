@@ -71,7 +71,6 @@ pub(super) const EXPERIMENTS: [Experiment; 13] = [
     },
 ];
 
-const SECOND_CLUSTER: &str = "founded a second cluster";
 /// In this time, a leader calls every member several times.
 const MEETING_MILLIS: u64 = 1_500;
 /// The lineage is stored as the name of member 0, after its length. The lineage "7" has only a source.
@@ -149,8 +148,8 @@ async fn forced_member(mut lab: Lab) -> Checked {
     require(lab.members.status(1).term == term, || "the old cluster ends a term".to_owned())
 }
 
-/// The founder loses its disk while its peers are unreachable. It stops at their first call, and starts again only
-/// when they no longer call.
+/// The founder loses its disk while its peers are unreachable. It is fenced from their first call on, until it
+/// restarts and they no longer call.
 async fn lone_founder(mut lab: Lab) -> Checked {
     let cluster = lab.members.cluster.clone();
     put(&lab.ready().await?, "before", 0).await?;
@@ -169,14 +168,15 @@ async fn lone_founder(mut lab: Lab) -> Checked {
     put(&lab.connect(1).await?, "new", 0).await?;
     lab.await_service(peers[0]).await?;
 
-    lab.members.may_stop(1, None);
     cluster.heal_all();
-    lab.await_exit(1).await?;
+    lab.await_fence(1).await?;
+    cluster.kill(1);
     cluster.restart(1);
-    lab.await_refusal(1, "former peers", SECOND_CLUSTER).await?;
+    wait(MEETING_MILLIS).await;
+    lab.await_fence(1).await?;
     lab.expect_keys(peers[0], &["before"]).await?;
 
-    peers.iter().for_each(|member| cluster.kill(*member));
+    [1, peers[0], peers[1]].into_iter().for_each(|member| cluster.kill(member));
     cluster.restart(1);
     lab.await_service(1).await?;
     lab.expect_keys(1, &["new"]).await

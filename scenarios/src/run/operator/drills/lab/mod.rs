@@ -81,7 +81,7 @@ use sim::disk::Stall;
 use sim::network::NetworkOptions;
 use sim::{ClusterConfig, SimRuntime, Trace, World};
 
-use super::requests::succeed;
+use super::requests::{answer, succeed};
 use super::{Instructor, POLL, side_effects, within};
 use crate::dice::Dice;
 use crate::plan::{ClusterPlan, Drill};
@@ -360,6 +360,19 @@ impl Lab {
     async fn await_exit(&self, member: usize) -> Checked {
         let has_ended = within(REACTION, || !self.members.host(member).is_running()).await;
         require(has_ended, || format!("member {member} keeps running"))
+    }
+
+    /// Requires that a member soon reports that it is fenced, and refuses even a serializable read.
+    async fn await_fence(&self, member: usize) -> Checked {
+        let end = self.now() + REACTION;
+        let is_fenced = |it: StatusResponse| it.errors.iter().any(|it| it.contains("is fenced"));
+        while !self.status_of(member).await.is_ok_and(is_fenced) {
+            require(self.now() < end, || format!("member {member} is not fenced"))?;
+            wait(50).await;
+        }
+        let read = RangeRequest { serializable: true, ..RangeRequest::between("a", "z") };
+        let given = answer(self.connect(member).await?.kv().range(read)).await;
+        require(given.is_err(), || format!("member {member} serves although it is fenced"))
     }
 
     async fn shut_down(&self, member: usize) -> Checked {

@@ -236,7 +236,7 @@ async fn outdated_snapshot(lab: Lab) -> Checked {
 }
 
 /// The only voter knows every member, so it refuses an unknown sender. If the voter has never removed a member, it
-/// assumes that it has lost its data, and stops.
+/// assumes that it has lost its data, and stops serving.
 async fn stranger(mut lab: Lab) -> Checked {
     let mut cluster = lab.ready().await?.cluster();
     wait(500).await;
@@ -245,21 +245,15 @@ async fn stranger(mut lab: Lab) -> Checked {
     let has_removed = lab.dice.percent(50);
     if has_removed {
         succeed("a removal", cluster.member_remove(MemberRemoveRequest { id })).await?;
-    } else {
-        lab.members.may_stop(1, Some(REACTION));
     }
     let mut line = lab.line_to(1).await?;
     let request = line.candidacy(7);
     let given = answer(line.peer.pre_vote(request).boxed()).await;
-    // A member that stops may close the connection before it answers. Only a transport error has a source.
-    let is_cut = given.as_ref().is_err_and(|status| std::error::Error::source(status).is_some());
-    if has_removed || !is_cut {
-        expect_code("a stranger's pre-vote", given, Code::FailedPrecondition)?;
-    }
+    expect_code("a stranger's pre-vote", given, Code::FailedPrecondition)?;
     if has_removed {
         wait(500).then(|()| lab.await_service(1)).await
     } else {
-        lab.await_exit(1).await
+        lab.await_fence(1).await
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
+use detcd_node::runtime::Disk;
 use detcd_node::wal::{Entry, Error, Options, Recovered};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, try_join_all};
@@ -286,14 +287,16 @@ async fn old_requests() -> Checked {
     Ok(())
 }
 
-/// Damage in the last batch is a torn tail, even before an intact frame of that batch. Recovery reports it once.
+/// A blank sector in the last batch is a torn tail, even before an intact frame of that batch. Recovery reports it once.
 async fn torn_tail(dice: &mut Dice) -> Checked {
     let it = Specimen::new(Options::default()).await?;
     it.append(1, ENTRY_BYTES).await?;
     let end = it.log.reached().now();
     it.append(3, ENTRY_BYTES).await?;
     let bytes = it.log.reached().now().bytes - end.bytes;
-    working("a flip", it.tap.disk.flip_bit(&end.file, 8 * (end.bytes + dice.below(1_000))))?;
+    let sector = (end.bytes + dice.below(400)).next_multiple_of(512);
+    let file = working("an opening", it.tap.disk.mount().open(&end.file, false))?;
+    working("a write", file.write_at(sector, &[0; 512]).and_then(|()| file.sync()))?;
     let it = it.reopen().await?;
     let Recovered { last, torn_tail_bytes, .. } = it.recovered;
     let again = it.reopen().await?.recovered.torn_tail_bytes;

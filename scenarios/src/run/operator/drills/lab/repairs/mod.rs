@@ -166,7 +166,20 @@ impl Lab {
     }
 
     fn has_set_aside(&self, member: usize) -> bool {
-        self.files(member).keys().any(|name| name.contains(".damaged-"))
+        self.files(member)
+            .keys()
+            .any(|name| name.contains(".damaged-") || name.contains(".diverged-"))
+    }
+
+    /// Writes as soon as the leader has cleared the CORRUPT alarm.
+    async fn await_write(&self, member: usize) -> Checked {
+        let end = self.now() + super::REACTION;
+        loop {
+            match put(&self.connect(member).await?, "last", 0).await {
+                Err(_) if self.now() < end => wait(100).await,
+                result => return result.map(drop),
+            }
+        }
     }
 
     /// Restarts the member whenever it stops, as the daemon does, until it has replaced its files.

@@ -5,7 +5,8 @@ use std::time::Duration;
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::*;
 use detcd_node::observer::Observation;
-use detcd_node::storage::STATE_FILE;
+use detcd_node::storage::{self, STATE_FILE};
+use detcd_node::wal;
 use sim::cluster::Record;
 
 use super::super::{Lab, REACTION, put, wait};
@@ -82,7 +83,8 @@ pub(super) async fn interrupted(mut lab: Lab) -> Checked {
         let now = lab.files(member);
         let is_kept =
             |name: &&String| now.keys().any(|it| it.starts_with(&format!("{name}.damaged-")));
-        let lost = files.keys().filter(|it| !it.contains(".damaged-")).find(|it| !is_kept(it));
+        let is_data = |name: &&String| wal::is_segment(name) || storage::owns(name);
+        let lost = files.keys().filter(is_data).find(|it| !is_kept(it));
         require(lost.is_none(), || format!("member {member} deletes {lost:?}"))?;
         lab.require_keys(&expected).await?;
     }

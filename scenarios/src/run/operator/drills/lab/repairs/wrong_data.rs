@@ -3,7 +3,6 @@
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::compare::{CompareTarget, TargetUnion};
 use detcd_api::etcdserverpb::*;
-use futures_util::future::try_join_all;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
@@ -22,6 +21,20 @@ impl Lab {
         tables.edit(revision, |kv| kv.value = "wrong".into());
         self.members.may_stop(member, None);
         self.start_on(member, &with_tables(&files, &tables));
+        Ok(())
+    }
+
+    /// Without a majority on either side, both members stop serving and keep their files.
+    async fn await_dispute(&self, members: [usize; 2]) -> Checked {
+        for pause in [0, 3_000] {
+            wait(pause).await;
+            for member in members {
+                self.await_fence(member).await?;
+                require(!self.has_set_aside(member), || {
+                    format!("member {member} gives up its data during a dispute")
+                })?;
+            }
+        }
         Ok(())
     }
 
@@ -50,7 +63,7 @@ pub(super) async fn outvoted(mut lab: Lab) -> Checked {
     }
     lab.await_replacement(member).await?;
     lab.require_keys(&expected).await?;
-    put(&lab.connect(member).await?, "b", 0).await.map(drop)
+    lab.await_write(member).await
 }
 
 /// The wrong member starts first, so only the intact members find a difference when they start.
@@ -70,13 +83,8 @@ pub(super) async fn wrong_member_first(mut lab: Lab) -> Checked {
     lab.falsify(member, revision).await?;
     SimRuntime::sleep(2 * lab.config.request_timeout()).await;
     if lab.dice.percent(50) {
-        let elections = lab.members.cluster.observed().elections();
         lab.members.cluster.restart(intact);
-        lab.await_refusal(intact, "no majority", "data inconsistency").await?;
-        let has_voted = lab.members.cluster.observed().elections() != elections;
-        require(!has_voted && !lab.has_set_aside(intact), || {
-            format!("member {intact} votes or gives up its data during a dispute")
-        })?;
+        lab.await_dispute([member, intact]).await?;
     }
     for other in lab.members.all() {
         lab.members.cluster.restart(other);
@@ -84,7 +92,7 @@ pub(super) async fn wrong_member_first(mut lab: Lab) -> Checked {
     }
     lab.await_replacement(member).await?;
     lab.require_keys(&expected).await?;
-    put(&lab.connect(member).await?, "c", 0).await.map(drop)
+    lab.await_write(member).await
 }
 
 /// Two starting members disagree at a revision that the third member lacks.
@@ -103,10 +111,7 @@ pub(super) async fn lagging_witness(mut lab: Lab) -> Checked {
     cluster.kill(current);
     cluster.restart(current);
     if stays_down {
-        // Both members must exit, although the second one no longer sees a difference.
-        let exits =
-            [wrong, current].map(|it| lab.await_refusal(it, "no witness", "data inconsistency"));
-        return try_join_all(exits).await.map(drop);
+        return lab.await_dispute([wrong, current]).await;
     }
     wait(700).await;
     cluster.restart(behind);
@@ -114,18 +119,14 @@ pub(super) async fn lagging_witness(mut lab: Lab) -> Checked {
     lab.require_keys(&expected).await
 }
 
-/// Nobody knows which of two members is right, so neither is copied.
+/// Nobody knows which of two members is right, and a copy of either one does not decide it.
 pub(super) async fn disputed(mut lab: Lab) -> Checked {
     let revision = put(&lab.ready().await?, "a", 10).await?;
     wait(COMMIT_MS).await;
+    lab.members.cluster.kill(3);
     lab.falsify(1, revision).await?;
-    lab.await_service(1).await?;
     lab.ruin(3);
-    wait(8_000).await;
-    let is_refused = sim::log::warnings().keys().any(|it| it.contains("cannot repair the member"));
-    require(is_refused && lab.members.cluster.look(3, 0).is_none(), || {
-        "a member copies disputed data".to_owned()
-    })
+    lab.await_dispute([1, 2]).await
 }
 
 /// The wrong value makes a transaction write only on one follower.
@@ -171,12 +172,9 @@ pub(super) async fn wrong_snapshot(lab: Lab) -> Checked {
     SimRuntime::sleep(2 * lab.config.request_timeout()).await;
     cluster.restart(behind);
     cluster.restart(current);
-    lab.await_refusal(current, "a wrong leader", "data inconsistency").await?;
+    lab.await_dispute([wrong, current]).await?;
     // The manual's remedy.
-    cluster.kill(wrong);
-    cluster.restart(current);
-    lab.await_service(current).await?;
-    lab.await_service(behind).await?;
-    lab.await_replacement(wrong).await?;
+    cluster.lose_disk(wrong);
+    cluster.restart(wrong);
     lab.require_keys(&expected).await
 }

@@ -1,0 +1,118 @@
+//! Sends requests to all members after the faults, and checks that an intact quorum brings the others back.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use openraft_rt::AsyncRuntime;
+use sim::SimRuntime;
+
+use super::{Accidents, POLL};
+use crate::plan::Plan;
+use crate::run::checks::findings::seconds;
+use crate::run::checks::liveness::everything;
+use crate::run::checks::serving_check::serving_put;
+use crate::workload::Session;
+
+const ATTEMPT: Duration = Duration::from_secs(1);
+/// The pause between two rounds of requests, and before a supervisor starts a stopped member again.
+const PAUSE: Duration = Duration::from_millis(400);
+/// How long requests go on after the members have had time to notice a conflict.
+const AFTERMATH: Duration = Duration::from_secs(3);
+
+impl Accidents {
+    /// Waits until all founders serve. Before that, the cluster may not know that they have run.
+    pub(in crate::run) async fn founders_serve(&self, limit: Duration) {
+        let deadline = self.now() + limit;
+        while let Some(member) =
+            self.members.all().find(|member| self.members.cluster.look(*member, 0).is_none())
+        {
+            if self.now() >= deadline {
+                let message = format!("member {member} does not start, although it had no fault");
+                return self.findings.add("liveness: service", message);
+            }
+            SimRuntime::sleep(POLL).await;
+        }
+    }
+
+    /// Takes back the volumes of other members. Nothing else needs an operator.
+    pub(in crate::run) fn correct_mix_ups(&self) {
+        for member in self.members.all() {
+            if self.copy(member).volume.owner.is_some_and(|owner| owner != member) {
+                self.stop_and_copy(member);
+                let own = self.shelf.lock().displaced.remove(&member);
+                self.attach(member, own.expect("a foreign volume has displaced another one"));
+                self.members.log.note(&format!("member {member} gets its previous volume back"));
+            }
+        }
+    }
+
+    /// `sessions` has one session for each member.
+    pub(in crate::run) async fn recover(
+        &self,
+        plan: &Plan,
+        mut sessions: Vec<Session>,
+        limit: Duration,
+    ) {
+        let (healed, mut asked_from) = (self.now(), self.now());
+        loop {
+            self.members.all().for_each(|member| self.members.processes.restart(member));
+            let asking = self.members.all().zip(&mut sessions).map(|(member, it)| ask(member, it));
+            let serving: BTreeSet<usize> = join_all(asking).await.into_iter().flatten().collect();
+            self.ledger.lock().update();
+            let (now, due) = (self.now(), self.must_serve(plan));
+            if due.is_empty() {
+                asked_from = now;
+            }
+            let missing: Vec<_> = due.difference(&serving).collect();
+            let is_late = !missing.is_empty() && now >= asked_from + limit;
+            if is_late && !self.waits_for_operator().await {
+                let message = format!(
+                    "the members {missing:?} do not serve, although a quorum has been intact and \
+                     connected for {}",
+                    seconds(now - asked_from)
+                );
+                return self.findings.add_since(asked_from, "liveness: accidents", message);
+            }
+            let conflicts = self.ledger.lock().conflicts.clone();
+            let is_settled = conflicts.is_empty() && serving.len() == self.members.count();
+            let newest = conflicts.iter().map(|conflict| conflict.from).fold(healed, Duration::max);
+            let is_over = now >= (newest + self.grace + AFTERMATH).min(healed + limit);
+            if is_settled || is_late || (is_over && missing.is_empty()) {
+                for conflict in conflicts.into_iter().filter(|it| it.from + self.grace <= now) {
+                    self.expect_alarm(conflict).await;
+                }
+                return;
+            }
+            SimRuntime::sleep(PAUSE).await;
+        }
+    }
+
+    /// Too few independent copies may be left to tell a changed value from the true one. An alarm must then say so.
+    async fn waits_for_operator(&self) -> bool {
+        let has_wrong_values = self.members.all().any(|it| !self.ledger.lock().has_true_values(it));
+        has_wrong_values && self.is_alarm_shown().await
+    }
+
+    /// With one history and an intact quorum, all members with true values must serve, or without self-repair the
+    /// intact ones.
+    fn must_serve(&self, plan: &Plan) -> BTreeSet<usize> {
+        let ledger = self.ledger.lock();
+        let is_possible = ledger.histories.split.is_none()
+            && ledger.volumes.are_quorum(|member, _| ledger.is_intact(member));
+        let is_due = |member: &usize| match plan.cluster.self_repair {
+            true => ledger.has_true_values(*member),
+            false => ledger.is_intact(*member),
+        };
+        self.members.all().filter(|member| is_possible && is_due(member)).collect()
+    }
+}
+
+/// Returns the member if it answers a read from its own state, a write and a linearizable read.
+async fn ask(member: usize, session: &mut Session) -> Option<usize> {
+    let mut serves = true;
+    for request in [everything(true, 0), serving_put(session), everything(false, 0)] {
+        serves &= session.call(member, request, ATTEMPT).await.is_some();
+    }
+    serves.then_some(member)
+}

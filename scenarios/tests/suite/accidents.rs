@@ -1,0 +1,69 @@
+//! Tests the steps and the checkers for accidents with volumes.
+
+use std::time::Duration;
+
+use reports::Verdict;
+use scenarios::plan::Plan;
+use scenarios::run::{Options, judge, simulate};
+use scenarios::script::parse;
+use scenarios::swarm;
+
+/// All members forget the same writes, which none of them can notice.
+const ROLLBACK: &str = "at 1s copy-volume all as old\n\
+                        at 2s attach-volume all from old\n\
+                        at 2s restart all";
+
+fn script(lines: &str) -> String {
+    format!("# A test.\nelection-timeout 500ms\nclients 2\npace 100ms\nduration 5s\n{lines}\n")
+}
+
+fn plan(lines: &str) -> Plan {
+    parse("test", &script(lines)).unwrap_or_else(|error| panic!("{error}"))
+}
+
+#[test]
+fn a_loss_that_no_member_can_notice_passes() {
+    let plan = plan(ROLLBACK);
+    let ran = simulate(&plan, 7, &Options::default());
+    let judged = judge(&plan, &ran);
+    assert_eq!(judged.verdict, Verdict::Pass, "{:?}", judged.findings);
+    let as_one = jepsen_like::checker::check_beginning(&ran.history, &Default::default());
+    assert!(as_one.is_some(), "the run has lost acknowledged writes");
+}
+
+#[test]
+fn a_wrong_answer_in_the_second_history_is_found() {
+    let plan = plan(ROLLBACK);
+    let options = Options { falsified_from: Some(Duration::from_secs(4)), ..Options::default() };
+    let judged = judge(&plan, &simulate(&plan, 7, &options));
+    assert_eq!(judged.verdict, Verdict::Violation);
+    assert!(judged.findings[0].message.contains("count"), "{:?}", judged.findings);
+}
+
+#[test]
+fn damage_to_an_empty_volume_makes_a_script_inconclusive() {
+    let plan = plan("self-repair yes\nat 1s detach-volume 1 as gone\nat 2s damage-volume 1 value");
+    let judged = judge(&plan, &simulate(&plan, 7, &Options::default()));
+    assert_eq!(judged.verdict, Verdict::Inconclusive, "{:?}", judged.findings);
+}
+
+#[test]
+fn scripts_that_the_checkers_cannot_judge_are_refused() {
+    for (lines, reason) in [
+        ("at 1s attach-volume 1 from old", "no earlier step saves a volume as `old`"),
+        ("at 1s damage-volume 1 bit\nat 2s lose-disk 2", "`lose-disk` cannot be combined"),
+        ("at 1s add-member\nat 2s damage-volume 1 bit", "`add-member` cannot be combined"),
+        ("users 1\nat 1s damage-volume 1 bit", "`users` cannot be combined"),
+    ] {
+        let error = parse("test", &script(lines)).expect_err(lines).to_string();
+        assert!(error.contains(reason), "{error}");
+    }
+}
+
+#[test]
+fn a_run_with_accidents_repeats_its_events() {
+    for seed in 0..3 {
+        let digest = || simulate(&swarm::accident_plan(seed), seed, &Options::default()).digest;
+        assert_eq!(digest(), digest(), "seed {seed}");
+    }
+}
