@@ -16,6 +16,7 @@ One intact member is no majority, so both members stop serving.
   $ etcdctl --endpoints "$(url 1),$(url 3)" doctor | tr -s ' \n' ' ' | grep -o 'is fenced: m. has other data' | sort
   is fenced: m1 has other data
   is fenced: m3 has other data
+  [1]
 
 Both intact members run. The wrong member then repairs itself and keeps its files, and the cluster accepts writes.
 
