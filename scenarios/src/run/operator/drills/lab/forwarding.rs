@@ -8,7 +8,7 @@ use detcd_api::peer::{self, MembershipRefusal, PeerError};
 use detcd_api::{Client, Error};
 use detcd_node::grpc::Channel;
 use futures_util::FutureExt;
-use futures_util::future::{join, try_join_all};
+use futures_util::future::{BoxFuture, join, try_join_all};
 use openraft_rt::AsyncRuntime;
 use prost::Message;
 use sim::SimRuntime;
@@ -141,9 +141,31 @@ impl Follower {
         }
     }
 
+    /// A follower refuses an answer that names an entry from before its request. So the leader commits a new entry
+    /// meanwhile, unless the script names one already.
+    async fn with_new_entry<T>(&self, asking: BoxFuture<'_, T>) -> Checked<T> {
+        let next = self.leader.next_id().index;
+        let applied = self.lab.members.status(2).applied;
+        if self.script.lock().index > applied {
+            return Ok(asking.await);
+        }
+        self.script.lock().index = next;
+        let committing = async {
+            wait(15).await;
+            self.leader.append(Payload::Blank(peer::Empty {})).await?;
+            self.leader.commit().await
+        };
+        let (given, committed) = join(asking, committing).await;
+        committed.map(|()| given)
+    }
+
     /// Returns the time that the request has taken.
     async fn expect(&self, case: &str, kind: Kind, due: Option<Error>) -> Checked<Duration> {
-        let (begin, given) = (self.lab.now(), self.ask(kind).await.err());
+        let (begin, is_put) = (self.lab.now(), matches!(kind, Kind::SmallPut | Kind::LargePut));
+        let given = match due {
+            None if is_put => self.with_new_entry(self.ask(kind).boxed()).await?.err(),
+            _ => self.ask(kind).await.err(),
+        };
         require(given.as_ref().map(Status::message) == due.map(|it| it.message()), || {
             format!("with {case}, {kind:?} gives {given:?} instead of {due:?}")
         })?;
@@ -280,10 +302,12 @@ impl Follower {
                 format!("after {millis} ms of silence, {given} calls came and {shown:x} leads")
             })?;
         }
+        self.script.lock().index = self.leader.next_id().index;
         let asking = try_join_all(KINDS.map(|kind| self.expect("a returning leader", kind, None)));
         let returning = async {
             wait(700).await;
-            self.leader.heartbeat().await
+            self.leader.append(Payload::Blank(peer::Empty {})).await?;
+            self.leader.commit().await
         };
         let (times, returned) = join(asking, returning).await;
         let times = returned.and(times)?;

@@ -96,13 +96,14 @@ async fn round_trips(mut lab: Lab) -> Checked {
 
     // The follower misses more heartbeats than the leader keeps track of.
     let (stall, before) = (120 * lab.plan.heartbeat, lab.counts().await?);
-    lab.stall(FOLLOWER, "wal", stall, stall);
+    lab.members.host(FOLLOWER).pause();
     put(&client, "a", 0).await?;
     SimRuntime::sleep(stall).await;
+    lab.members.host(FOLLOWER).resume();
     let has_failed = lab.counts().await?.failures > before.failures;
     require(has_failed, || "heartbeats without an answer do not count as failed".to_owned())?;
     wait(1_500).await;
-    lab.expect_round_trips("after a stalled disk", FAST).await?;
+    lab.expect_round_trips("after a long pause", FAST).await?;
 
     let (before, end) = (lab.counts().await?, lab.now() + 10 * lab.plan.heartbeat);
     while lab.now() < end {
