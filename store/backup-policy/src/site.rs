@@ -43,7 +43,7 @@ pub trait Site: Sync {
     fn examine(&self, _backup: &Backup) -> impl Outcome<Option<Examined>> {
         async { Ok(None) }
     }
-    /// Succeeds if another job has removed the backup.
+    /// It is no error if the backup is already gone, because another job may have removed it.
     fn remove(&self, backup: &Backup) -> impl Outcome<()>;
 
     fn say(&self, result: &str);

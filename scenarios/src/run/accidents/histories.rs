@@ -31,7 +31,7 @@ struct Entry {
     time: Duration,
     member: usize,
     term: u64,
-    /// After a lost vote, one term may have two leaders.
+    /// Tells apart the entries of two leaders in one term, which can happen after a member forgets its vote.
     command: Bytes,
     /// `None` until a member reaches a genuine state at this index.
     state: Option<State>,

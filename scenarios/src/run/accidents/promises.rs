@@ -1,4 +1,4 @@
-//! Places each answer in the history of its member, and checks the promises that hold under any accident.
+//! Finds the history that each response came from, and checks the three promises of `docs/internals/disks.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

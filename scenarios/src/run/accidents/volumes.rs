@@ -30,7 +30,7 @@ pub(super) struct Volume {
     pub(super) set_aside: BTreeSet<String>,
 }
 
-/// The volume may lack votes or entries of its member. The gap closes when the member applies an entry that is newer.
+/// Marks a volume that may have lost votes or entries, until its member applies an entry from after the loss.
 #[derive(Debug, Clone)]
 pub(super) struct Gap {
     pub(super) causes: Vec<Cause>,

@@ -40,7 +40,7 @@ pub struct Cluster {
     shelf: Option<Directory>,
     processes: [Process; MEMBERS],
     accidents: u8,
-    /// The committed entries, and the term of the last commit. No member sees these.
+    /// The committed entries, and the term of the last commit. Only the checker reads them.
     committed: (Log, u8),
     has_lost_entries: bool,
 }

@@ -159,7 +159,7 @@ impl Cluster {
         Some(())
     }
 
-    /// An accident may destroy the entries of one member. No rule helps if a second one destroys the other copy.
+    /// Begins only while all members are intact, because two overlapping accidents can destroy both copies of an entry.
     fn begin_accident(&mut self, member: usize) -> Option<()> {
         let newest = |other: usize| {
             let all = self.directories.iter().flatten();

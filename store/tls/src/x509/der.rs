@@ -90,7 +90,7 @@ impl<'a> Reader<'a> {
         self.is_at(tag).then(|| read(self, tag)).transpose()
     }
 
-    /// Calls `item`, which must read at least one element, until nothing is left.
+    /// Parses all remaining elements with `item`. Each call of `item` must consume input, or the loop never ends.
     pub(super) fn list<T>(
         mut self,
         mut item: impl FnMut(&mut Self) -> Result<T, Invalid>,

@@ -117,7 +117,7 @@ impl Extensions {
     }
 }
 
-/// Go knows nine bits, and takes a key usage without any of them for no restriction.
+/// Go reads only the first nine bits. If none of them is set, it allows every usage.
 fn lacks_key_cert_sign(bits: &[u8]) -> bool {
     const KEY_CERT_SIGN: u8 = 0x04;
     let [first, second] = [0, 1].map(|index| bits.get(index).copied().unwrap_or(0));
