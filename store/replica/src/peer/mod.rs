@@ -5,6 +5,7 @@
 //! never calls openraft directly and serves no clients.
 
 mod admission;
+mod append_requests;
 mod callers;
 mod receive_snapshot;
 mod routes;

@@ -13,7 +13,7 @@ use detcd_raft::caller::Caller;
 use detcd_raft::inbound::{self, malformed, missing};
 use detcd_raft::leader_ops::{LeaderError, LeaderOps};
 use detcd_raft::plausibility::{Flaw, OTHER_HISTORY, Receiver};
-use detcd_raft::{CallGenerations, PeerMeter, Proposal, Raft, codec};
+use detcd_raft::{CallGenerations, Proposal, Raft, codec};
 use detcd_runtime::Runtime;
 use futures_util::stream::BoxStream;
 use futures_util::{StreamExt, TryStreamExt};
@@ -24,6 +24,7 @@ use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::admission::{Admission, Envelope, starting};
+use super::append_requests::AppendRequests;
 use super::callers::Callers;
 use crate::Replica;
 use crate::member_progress::own_progress;
@@ -262,10 +263,8 @@ impl<R: Runtime> Peer for PeerService<R> {
         let (service, leader_contact) = (self.clone(), member.replica.leader_contact().stream());
         let leader = Arc::new(OnceLock::new());
         let answered = leader.clone();
-        let requests = requests.map(move |message| {
-            let message = message.inspect_err(|_| {
-                leader.get().inspect(|meter: &&PeerMeter| meter.received_failures.inc());
-            })?;
+        let requests = AppendRequests { requests, leader: leader.clone() }.map(move |message| {
+            let message = message?;
             let peers = service.admit_append(&caller, &message)?.replica.peers();
             let vote = message.vote.unwrap_or_default();
             leader_contact.heard(vote.term);
