@@ -53,7 +53,7 @@ struct Process {
     barrier: Option<(usize, usize)>,
 }
 
-/// The numbers are members. Of two, the first one acts.
+/// Each number is a member. In a pair, the first member calls the second.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
     Elect(usize, usize),

@@ -148,7 +148,7 @@ impl<R: Runtime> Comparison<R> {
         let replica = &self.member.replica;
         let timeout = replica.config().election_timeout();
         if replica.is_fenced() {
-            // An opponent that is no member here must have the time to call again.
+            // A former peer is not in the member list, so no survey asks it. It needs time to call again.
             R::sleep(timeout).await;
         }
         let (mut surveyed, mut is_suspected) = (None, false);
@@ -209,7 +209,7 @@ impl<R: Runtime> Comparison<R> {
             let is_current = survey.is_checked && survey.checks_wanted == findings.checks_wanted;
             let own = verdict::Own { is_voter: survey.is_voter, is_checked: is_current };
             let mut verdict = verdict::decide(own, &survey.opinions, findings);
-            // Its cluster has only this voter, so a majority proves nothing.
+            // A lone founder is a majority by itself, which must not end its dispute with a former peer.
             if let Some(peer) = self.former_peer.get() {
                 let dispute = Dispute { conflict: Conflict::History, generation: 0 };
                 findings.disputes.insert(*peer, dispute);
