@@ -23,7 +23,10 @@ impl Location {
     /// The backups that have a folder for changes, whether or not their snapshots exist.
     pub(crate) async fn with_changes(&self) -> Result<BTreeSet<Backup>, String> {
         let folders = match &self.medium {
-            Medium::Folder(root) => names_in(root, |_| true),
+            Medium::Folder(root) => {
+                let root = root.clone();
+                blocking(move || names_in(&root, |_| true)).await
+            }
             Medium::Bucket(bucket) => bucket.folders().await,
         };
         let folders = folders.map_err(|error| format!("cannot list {}: {error}", self.name))?;
@@ -33,7 +36,10 @@ impl Location {
     pub(crate) async fn list_changes(&self, backup: &Backup) -> Result<Vec<FileName>, String> {
         let folder = folder_of(backup);
         let names = match &self.medium {
-            Medium::Folder(root) => names_in(&root.join(&folder), is_file),
+            Medium::Folder(root) => {
+                let folder = root.join(&folder);
+                blocking(move || names_in(&folder, is_file)).await
+            }
             Medium::Bucket(bucket) => {
                 let files = bucket.folder(&folder).files().await;
                 files.map(|files| files.into_iter().map(|(name, _)| name).collect())
@@ -101,7 +107,10 @@ impl Location {
     }
 }
 
-async fn blocking(work: impl FnOnce() -> io::Result<()> + Send + 'static) -> io::Result<()> {
+/// Keeps a call that hangs, as on NFS, from holding up the job's other work and its timeout.
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
     tokio::task::spawn_blocking(work).await?
 }
 

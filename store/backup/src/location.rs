@@ -14,7 +14,7 @@ use detcd_ctl::offline::verify::Verdict;
 use rustix::io::Errno;
 
 use crate::bucket::Bucket;
-use crate::change_files::folder_of;
+use crate::change_files::{blocking, folder_of};
 use crate::flags::LocationFlags;
 use crate::output::warn;
 use crate::scratch::Scratch;
@@ -65,14 +65,21 @@ impl Location {
     /// The backups that match `--label`, with their sizes.
     pub(crate) async fn list(&self) -> Result<BTreeMap<Backup, u64>, String> {
         let files = match &self.medium {
-            Medium::Folder(folder) => backups_in(folder),
+            Medium::Folder(folder) => {
+                let folder = folder.clone();
+                blocking(move || backups_in(&folder)).await
+            }
             Medium::Bucket(bucket) => bucket.files().await,
         };
         let files = files.map_err(|error| format!("cannot list {}: {error}", self.name))?;
         Ok(files
             .into_iter()
             .filter_map(|(name, bytes)| Some((Backup::parse(&name)?, bytes)))
-            .filter(|(backup, _)| self.label.as_ref().is_none_or(|label| *label == backup.label))
+            .filter(|(backup, _)| match &self.label {
+                Some(label) => *label == backup.label,
+                // macOS and rsync leave hidden files with similar names.
+                None => !backup.label.starts_with('.'),
+            })
             .collect())
     }
 
@@ -143,7 +150,10 @@ impl Location {
     /// The snapshot goes first, so a failure or a kill leaves either the whole backup or files that nothing reads.
     pub(crate) async fn remove(&self, backup: &Backup) -> Result<(), String> {
         let removed = match &self.medium {
-            Medium::Folder(folder) => fs::remove_file(folder.join(backup.to_string())),
+            Medium::Folder(folder) => {
+                let file = folder.join(backup.to_string());
+                blocking(move || fs::remove_file(file)).await
+            }
             Medium::Bucket(bucket) => bucket.remove(&backup.to_string()).await,
         };
         or_absent(removed)

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::fs::File;
 use std::io::Write as _;
 use std::sync::{Mutex, PoisonError};
+use std::time::Instant;
 
 use bytes::Bytes;
 use detcd_api::etcdserverpb::{RangeRequest, RangeResponse};
@@ -33,7 +34,8 @@ pub(crate) async fn run(flags: &Save) -> Result<(), String> {
         timeout: flags.timeout,
     };
     let location = Location::new(&flags.place)?;
-    let site = RealSite { cluster: &flags.cluster, location, examined: Mutex::default() };
+    let (began, examined) = (Instant::now(), Mutex::default());
+    let site = RealSite { cluster: &flags.cluster, location, began, examined };
     if flags.changes {
         // This creates a missing folder. The job reports any problem with it, and tries again.
         let _ = site.scratch();
@@ -42,12 +44,13 @@ pub(crate) async fn run(flags: &Save) -> Result<(), String> {
     job.run::<TokioRuntime>(&site).await
 }
 
-/// A backup with the result of [`Location::version`].
-type Version = (Backup, String);
+/// A backup with the result of [`Location::version`] and the hour of the job. Damage on the device changes no version.
+type Version = (Backup, String, u64);
 
 struct RealSite<'a> {
     cluster: &'a Global,
     location: Location,
+    began: Instant,
     examined: Mutex<VecDeque<(Version, Examined)>>,
 }
 
@@ -94,7 +97,8 @@ impl Site for RealSite<'_> {
     }
 
     async fn examine(&self, backup: &Backup) -> Result<Option<Examined>, String> {
-        let key = (backup.clone(), self.location.version(backup).await?);
+        let hour = self.began.elapsed().as_secs() / 3600;
+        let key = (backup.clone(), self.location.version(backup).await?, hour);
         let known = || self.examined.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((_, examined)) = known().iter().find(|(other, _)| *other == key) {
             return Ok(Some(examined.clone()));

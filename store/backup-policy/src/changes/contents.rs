@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::{StreamExt as _, stream};
 
 use super::file::State;
-use super::{Archive, Chain, FileName};
+use super::{Archive, Chain, FileName, Time};
 use crate::{Backup, Examined};
 
 const PARALLEL_READS: usize = 8;
@@ -45,6 +45,11 @@ impl Contents {
 
     pub(super) fn main(&self) -> &Chain {
         self.chains.last().expect("a backup has a chain")
+    }
+
+    /// Whether the name of a file, usable or not, has a later time or revision.
+    pub(super) fn goes_beyond(&self, time: Time, revision: i64) -> bool {
+        self.names.iter().any(|name| name.time > time || name.revision > revision)
     }
 
     pub(super) fn has_changes(&self) -> bool {

@@ -79,7 +79,12 @@ impl Job {
         Errand { newest, growing }: Errand,
     ) -> Result<(), String> {
         let (mut chains, mut outcome) = (Vec::new(), Ok(()));
-        for backup in self.retention.expired(site.list().await?, &newest, self.every) {
+        let expired = self.retention.expired(site.list().await?, &newest, self.every);
+        // A damaged or foreign file makes no backup obsolete.
+        if expired.is_empty() || !is_good(site, &newest).await {
+            return Ok(());
+        }
+        for backup in expired {
             match own_files(site, backup).await {
                 Ok(contents) => chains.extend(contents.chains),
                 Err(problem) => outcome = outcome.and(Err(problem)),
@@ -138,6 +143,11 @@ impl<R: Runtime, S: ChangeSite> Shift<'_, R, S> {
             match self.resume().await {
                 Ok(None) => break,
                 Ok(resumed) => recorder = resumed,
+                // The location works, so only the files of the old chain are unreadable.
+                Err(problem) if pause == RETRY_PAUSE && self.backups().await.is_ok() => {
+                    self.report_gap(&problem);
+                    break;
+                }
                 Err(problem) => {
                     self.retry_after(&problem, pause).await;
                     pause = (pause * 2).min(RETRY_PAUSE);

@@ -159,7 +159,7 @@ impl<'a, A: Archive> Survey<'a, A> {
         catalog.0.retain(|chain| chain.is_cut || !chain.files.is_empty());
         let stored = match (catalog.route(moment), bare) {
             (Ok(stored), Some(bare)) if Time::from(bare.backup.time) >= stored.time => Some(stored),
-            (Err(_), Some(_)) if catalog.0.is_empty() => None,
+            (Err(_), Some(bare)) if catalog.0.is_empty() || self.may_supersede(bare) => None,
             (stored, _) => return stored,
         };
         let bare = bare.expect("both arms have a snapshot");
@@ -180,6 +180,15 @@ impl<'a, A: Archive> Survey<'a, A> {
             }
             _ => Ok(snapshot),
         }
+    }
+
+    /// Whether the snapshot is newer than all other files, as far as it has been read.
+    fn may_supersede(&self, snapshot: &Contents) -> bool {
+        let Route { time, revision, .. } = to_snapshot(snapshot);
+        let revision = if snapshot.snapshot.is_some() { revision } else { i64::MAX };
+        self.backups
+            .iter()
+            .all(|it| it.backup <= snapshot.backup && !it.goes_beyond(time, revision))
     }
 
     async fn read_route(&mut self, route: &Route) -> Result<bool, String> {

@@ -260,3 +260,39 @@ fn a_snapshot_without_changes_can_be_the_latest_moment() {
         assert_eq!(leases_and_roles(&file), leases_and_roles(&history));
     });
 }
+
+#[test]
+fn a_newer_snapshot_makes_up_for_a_lost_file_of_changes() {
+    Lab::run(0, |mut lab| async move {
+        lab.start(0, true);
+        lab.work(5 * SECOND).await;
+        lab.kill(0);
+        R::sleep(SECOND).await;
+        lab.place.files().changes.values_mut().for_each(|folder| drop(folder.pop_first()));
+        assert!(lab.survey().await.route(Moment::Latest).await.is_err());
+        lab.job.every = None;
+        lab.start(0, false);
+        R::sleep(5 * SECOND).await;
+        let (route, _) = lab.restore(Moment::Latest, &lab.history().await).await;
+        assert_eq!((route.revision, route.files.len()), (lab.revision, 0));
+    });
+}
+
+#[test]
+fn a_damaged_file_does_not_expire_the_last_good_backup() {
+    Lab::run(0, |mut lab| async move {
+        lab.job.every = None;
+        lab.start(0, false);
+        R::sleep(5 * SECOND).await;
+        let good = lab.place.backups().remove(0);
+        let junk = Backup { time: good.time + SECOND, ..good.clone() };
+        lab.place.files().snapshots.insert(junk, Vec::new());
+        lab.job.every = Some(1_000_000_000 * SECOND);
+        lab.job.retention.keep = NonZeroUsize::new(1);
+        lab.start(0, true);
+        while lab.place.backups().contains(&good) {
+            R::sleep(SECOND / 100).await;
+        }
+        assert!(lab.place.files().snapshots.values().any(|content| !content.is_empty()));
+    });
+}
