@@ -41,12 +41,13 @@
 //! damaged one proves nothing if both belong to the same batch. However, a batch is written only after the previous one
 //! was synced. This gives the rule: damage at offset `d` of the last segment is a hole if an intact frame belongs to a
 //! batch that begins after `d`. It is also a hole if no sector of the damaged frame is blank, because a sector that
-//! missed a write still has its zeros. Damage in an earlier segment is always a hole, because a segment is complete and
-//! synced before the next one begins. On a hole, recovery fails with [`Error::Corrupt`] and changes nothing.
+//! missed a write still has its zeros, or if the frame's length covers an intact frame. Damage in an earlier segment is
+//! always a hole, because a segment is complete and synced before the next one begins. On a hole, recovery fails with
+//! [`Error::Corrupt`] and changes nothing.
 //!
-//! Any other damage looks like a torn tail, although it may have hit acknowledged frames. So recovery first creates
-//! the file [`TORN_TAIL`], and then overwrites the tail with zeros. The caller removes that file when the other members
-//! have ruled out a loss.
+//! Any other damage looks like a torn tail, although it may have hit acknowledged frames. So recovery first appends
+//! the tail to the file [`TORN_TAIL`], and then overwrites it with zeros. The caller renames that file when the other
+//! members have ruled out a loss.
 
 mod cache;
 mod durable_offset;

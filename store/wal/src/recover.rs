@@ -1,6 +1,7 @@
 //! Recovers a log. All files are read and checked first; only then is the tail repaired.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::Arc;
 
 use detcd_runtime::Disk;
@@ -88,14 +89,23 @@ pub(super) fn recover(
     if let (Some(last), Some(torn_end)) = (&last, torn_end) {
         torn_tail_bytes = torn_end.saturating_sub(last.end.offset as usize) as u64;
         if torn_tail_bytes > 0 {
-            disk.open(TORN_TAIL, true).map_err(failed("create", TORN_TAIL))?;
-            disk.sync_dir().map_err(failed("sync the directory of", TORN_TAIL))?;
+            save_torn_tail(disk.as_ref(), &last.bytes[last.end.offset as usize..torn_end])?;
         }
         last.mend(torn_end)?;
     }
     disk.sync_dir().map_err(failed("sync the directory of", "wal-*"))?;
     let tail = last.map(|last| (last.segment.clone(), last.tail()));
     Ok(Recovery { replay, segments, tail, torn_tail_bytes })
+}
+
+fn save_torn_tail(disk: &dyn Disk, bytes: &[u8]) -> Result<(), Error> {
+    let file = disk.open(TORN_TAIL, true).map_err(failed("create", TORN_TAIL))?;
+    match file.len().and_then(|end| file.write_at(end, bytes)).and_then(|()| file.sync()) {
+        // A member must restart after a power loss even on a full disk.
+        Err(error) if error.kind() == io::ErrorKind::StorageFull => {}
+        written => written.map_err(failed("write", TORN_TAIL))?,
+    }
+    disk.sync_dir().map_err(failed("sync the directory of", TORN_TAIL))
 }
 
 /// Fails if a segment before `oldest`, the oldest one found, is still needed. Earlier segments may be absent only if
@@ -186,9 +196,10 @@ impl Scanned {
             return Ok(damage);
         };
         let torn_end = damage + last + 1;
+        let claimed = frame::claimed_bytes(rest).unwrap_or(0);
         let proves = |at: usize| {
             frame::parse(&self.bytes, self.segment.seed, at)
-                .is_some_and(|frame| frame.batch as usize > damage)
+                .is_some_and(|frame| frame.batch as usize > damage || at - damage < claimed)
         };
         if !self.lacks_a_sector(damage) || (damage + ALIGN..torn_end).step_by(ALIGN).any(proves) {
             return Err(self.corrupt());

@@ -26,6 +26,8 @@ use super::{Comparison, Parts};
 
 /// In election timeouts.
 const ADVICE_AFTER: u32 = 5;
+/// Nobody can rule out the loss of a lone member's last writes, so their remains stay until the next torn tail.
+const SETTLED: &str = "wal-torn-tail.broken";
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Floor {
@@ -52,9 +54,10 @@ impl<R: Runtime> Comparison<R> {
         }
         replica.set_log_floor(None);
         let disk = Arc::clone(disk);
-        match R::blocking(move || disk.remove(TORN_TAIL).and_then(|()| disk.sync_dir())).await {
-            Ok(()) => tracing::info!("the torn tail of the log has lost nothing"),
-            Err(error) => tracing::warn!(%error, "cannot remove the file {TORN_TAIL}"),
+        let settle = move || disk.rename(TORN_TAIL, SETTLED).and_then(|()| disk.sync_dir());
+        match R::blocking(settle).await {
+            Ok(()) => tracing::info!(file = SETTLED, "no other member misses the log's torn tail"),
+            Err(error) => tracing::warn!(%error, "cannot rename the file {TORN_TAIL}"),
         }
     }
 

@@ -58,7 +58,7 @@ async fn recovered(files: &Files) -> Result<Model, Error> {
 async fn leaves_doubt(files: &Files) -> bool {
     let disk = disk_of(files);
     open(&disk).await.unwrap().0.stop().await;
-    self::files(&disk).iter().any(|(name, _)| name == TORN_TAIL)
+    self::files(&disk).iter().any(|(name, bytes)| name == TORN_TAIL && !bytes.is_empty())
 }
 
 fn assert_corrupt(outcome: Result<Model, Error>, name: &str, at: usize) {
@@ -136,9 +136,9 @@ fn judge(
         return assert_eq!(&outcome.unwrap(), complete, "{name} flipped at {byte}");
     };
     let in_tail = which + 1 == files.len() && all[hit].batch == last_batch && hit > 0;
-    // A wrong length may reach into blank space, as the length of a torn frame does.
+    // A wrong length of the last frame may reach into blank space, as the length of a torn frame does.
     let is_length = (8..12).contains(&(byte - all[hit].offset));
-    if let (true, Ok(recovered)) = (in_tail && is_length, &outcome) {
+    if let (true, Ok(recovered)) = (in_tail && is_length && hit + 1 == all.len(), &outcome) {
         let expected = &states[frames_before(files, which) + hit - 1];
         assert_eq!(recovered, expected, "{name} flipped at {byte}");
     } else {

@@ -167,8 +167,11 @@ async fn perform(lab: Lab) -> Checked {
         || format!("a start leaves the files {:?}", left.keys()),
     )?;
     // Old frames could otherwise continue the log at a later start.
-    let has_tail = |file: &Vec<u8>| file.windows(TORN_TAIL.len()).any(|it| it == TORN_TAIL);
-    require(!left.values().any(has_tail), || "a start keeps a torn tail".to_owned())?;
+    let has_tail = |file: &[u8]| file.windows(TORN_TAIL.len()).any(|it| it == TORN_TAIL);
+    let holders = Vec::from_iter(left.iter().filter(|(_, it)| has_tail(it)).map(|(name, _)| name));
+    require(matches!(holders[..], [name] if name.starts_with("wal-torn-tail")), || {
+        format!("a start leaves the torn tail in {holders:?}")
+    })?;
 
     for (case, reason, flaw) in FLAWS {
         let mut damaged = log.clone();

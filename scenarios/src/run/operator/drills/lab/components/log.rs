@@ -209,7 +209,8 @@ impl Examiner {
     async fn rest(&mut self, log: &Log) -> Checked {
         wait(REST_MILLIS).await;
         self.check_ends(log).await?;
-        let (model, files) = (self.model(), self.bench.disk.names());
+        let (model, mut files) = (self.model(), self.bench.disk.names());
+        files.retain(|name| name != detcd_node::wal::TORN_TAIL);
         let durable = log.durable();
         verify(durable == model.last().map(|it| it.index), || {
             format!("an idle log is durable up to {durable:?} of {:?}", model.last())
