@@ -135,6 +135,16 @@ impl SimDisk {
         Ok(())
     }
 
+    /// Like [`Self::flip_bit`], but the page cache hides the damage from ordinary reads until the power fails.
+    pub fn flip_bit_under_cache(&self, name: &str, bit: u64) -> io::Result<()> {
+        self.flip_bit(name, bit)?;
+        let mut state = self.shared.state();
+        let file = state.directory.get(name).ok_or(io::ErrorKind::NotFound)?;
+        let cached = &mut state.stored(file).cached_bits;
+        *cached = &*cached ^ &[bit].into();
+        Ok(())
+    }
+
     /// Makes a sector unreadable until it is written again.
     pub fn break_sector(&self, name: &str, sector: u64) -> io::Result<()> {
         let mut state = self.shared.state();

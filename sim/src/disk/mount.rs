@@ -209,12 +209,20 @@ impl File for Handle {
             state.charge(state.timing.call);
             state.may_fail(place)?;
             state.reserve(place, self.file, len)?;
-            state.stored(self.file).image.set_len(position(len));
+            let stored = state.stored(self.file);
+            stored.image.set_len(position(len));
+            stored.overwrite_cache(len, u64::MAX);
             Ok(())
         })
     }
 
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        self.read_uncached_at(offset, buffer)?;
+        self.mount.state_of_living()?.stored(self.file).apply_cache(offset, buffer);
+        Ok(())
+    }
+
+    fn read_uncached_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         self.operate(Call::Read, |state, place| {
             state.charge(state.timing.transfer(buffer.len()));
             state.may_fail(place)?;
@@ -238,6 +246,7 @@ impl File for Handle {
             && stored.unreadable.is_empty()
             && stored.image.read(position(offset), buffer).is_ok();
         if is_read {
+            stored.apply_cache(offset, buffer);
             state.bytes_read += buffer.len() as u64;
         }
         is_read
@@ -257,6 +266,7 @@ impl File for Handle {
                 stored.unreadable.remove(&sector);
             }
             stored.image.write(position(landed), data);
+            stored.overwrite_cache(landed, data.len() as u64);
             if goes_astray {
                 state.struck(Strike::Astray, place);
                 state.went_astray(self.file, (offset, landed), data);

@@ -64,6 +64,27 @@ pub(super) struct Stored {
     pub(super) handles: u32,
     /// Sectors that are unreadable until they are written again.
     pub(super) unreadable: BTreeSet<u64>,
+    /// Flipped bits of `image` whose true value is still in the page cache.
+    pub(super) cached_bits: BTreeSet<u64>,
+}
+
+impl Stored {
+    /// The bits of `cached_bits` in `len` bytes from `offset`.
+    fn cached_bits_in(&self, offset: u64, len: usize) -> impl Iterator<Item = u64> {
+        self.cached_bits.range(8 * offset..8 * (offset + len as u64)).copied()
+    }
+
+    /// Turns the bytes that the device has at `offset` into those of the page cache.
+    pub(super) fn apply_cache(&self, offset: u64, bytes: &mut [u8]) {
+        for bit in self.cached_bits_in(offset, bytes.len()) {
+            bytes[(bit / 8 - offset) as usize] ^= 1 << (bit % 8);
+        }
+    }
+
+    /// Notes that `len` bytes from `offset` are the same in the page cache and on the device.
+    pub(super) fn overwrite_cache(&mut self, offset: u64, len: u64) {
+        self.cached_bits.retain(|bit| !(offset..offset.saturating_add(len)).contains(&(bit / 8)));
+    }
 }
 
 impl State {
@@ -266,6 +287,7 @@ impl State {
                 }
             };
             stored.image.crash(Survival { per_million, draw });
+            stored.cached_bits.clear();
         }
         self.kill();
         self.be_idle();

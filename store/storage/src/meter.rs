@@ -25,7 +25,7 @@ meter! {
         ),
         repaired_blocks: IntCounter = counter(
             "detcd_repaired_blocks_total",
-            "Damaged blocks that were fetched from other members.",
+            "Damaged blocks that were fetched from other members or from the page cache.",
         ),
         snapshot_builds: Histogram = histogram(
             "etcd_debugging_snap_save_total_duration_seconds",

@@ -8,6 +8,7 @@ use detcd_machine::Revision;
 use super::database::Database;
 use super::error::Error;
 use super::history::{History, Segment, after};
+use super::meter::StorageMeter;
 
 /// The progress of one pass.
 #[derive(Debug, Clone, Copy)]
@@ -29,7 +30,12 @@ impl Scrub {
     }
 
     /// Verifies about `bytes` bytes of one segment; `None` at the end of the pass. Blocks the thread.
-    pub(super) fn step(self, database: &Database, bytes: usize) -> Result<Option<Self>, Error> {
+    pub(super) fn step(
+        self,
+        database: &Database,
+        meter: &StorageMeter,
+        bytes: usize,
+    ) -> Result<Option<Self>, Error> {
         let history = database.history();
         let segment = history.segments.iter().find(|it| it.layout.last >= self.next);
         let Some(segment) = segment.filter(|it| Some(it.layout.blocks[0].first) <= self.last)
@@ -43,7 +49,7 @@ impl Scrub {
             }
             return database.verify_root().map(|()| None);
         };
-        let next = segment.verify_on_device(|segment| {
+        let next = segment.verify_on_device(meter, |segment| {
             let mut left = bytes;
             History { segments: vec![segment.clone().into()] }.blocks(self.next, |_, block| {
                 left = left.saturating_sub(block.bytes.len());
@@ -53,7 +59,7 @@ impl Scrub {
         if let Some(next) = next.filter(|next| *next <= segment.layout.last) {
             return Ok(Some(Self { next, ..self }));
         }
-        segment.verify_on_device(Segment::verify_key_pages)?;
+        segment.verify_on_device(meter, Segment::verify_key_pages)?;
         let last = self.last.filter(|last| *last > segment.layout.last);
         Ok(Some(Self { next: after(segment.layout.last), last, ..self }))
     }

@@ -50,12 +50,12 @@ impl<R: Runtime> Storage<R> {
             }
             if scrub_at <= R::Instant::now() {
                 let random = R::random_u64();
-                let step = move |database: &_| {
-                    scrub
-                        .unwrap_or_else(|| Scrub::begin(database, random))
-                        .step(database, chunk_bytes)
-                };
-                scrub = self.work_repairing(move |shared| step(&*shared.database()?)).await?;
+                let stepping = self.work_repairing(move |shared| {
+                    let database = shared.database()?;
+                    let scrub = scrub.unwrap_or_else(|| Scrub::begin(&database, random));
+                    scrub.step(&database, &shared.meter, chunk_bytes)
+                });
+                scrub = stepping.await?;
                 let pause = match scrub {
                     Some(_) => interval / SCRUB_STEPS_PER_INTERVAL,
                     None => interval * BETWEEN_SCRUBS,

@@ -8,6 +8,7 @@ use rustix::fs::{Advice, Mode, OFlags};
 
 /// `O_DIRECT` needs the offset, the length and the memory aligned to the device's logical block size.
 const ALIGN: usize = 4096;
+const PAGE_MAX: u64 = 64 << 10;
 
 pub(super) fn read_at(file: &fs::File, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
     // `O_DIRECT` on the shared descriptor would affect all other calls.
@@ -19,8 +20,10 @@ pub(super) fn read_at(file: &fs::File, offset: u64, buffer: &mut [u8]) -> io::Re
             result => return result,
         }
     }
-    // Without direct reads, the kernel can still drop the pages that no program has mapped.
-    _ = rustix::fs::fadvise(file, offset, (buffer.len() as u64).try_into().ok(), Advice::DontNeed);
+    // Without direct reads, the kernel can still drop the pages that no program has mapped. It keeps a partial page.
+    let start = offset - offset % PAGE_MAX;
+    let end = (offset + buffer.len() as u64).next_multiple_of(PAGE_MAX);
+    _ = rustix::fs::fadvise(file, start, (end - start).try_into().ok(), Advice::DontNeed);
     file.read_exact_at(buffer, offset)
 }
 

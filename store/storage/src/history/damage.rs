@@ -12,6 +12,7 @@ use super::block::{Block, BlockBuilder};
 use super::copies::{self, RowCopy};
 use super::{Place, Segment, after};
 use crate::error::Error;
+use crate::meter::StorageMeter;
 
 /// Each block takes a round trip, so a copy of the whole state is the better repair for a file with more damage.
 const PATCHES_MAX: usize = 1024;
@@ -73,11 +74,13 @@ impl Segment {
     /// Runs `verify` on the device's content. If only the page cache has intact data, a rewrite saves that data.
     pub(crate) fn verify_on_device<T>(
         &self,
+        meter: &StorageMeter,
         verify: impl Fn(&Self) -> Result<T, Error>,
     ) -> Result<T, Error> {
         verify(&Self { file: self.file.uncached(), ..self.clone() }).or_else(|error| {
             let verified = verify(self)?;
             tracing::warn!(%error, "rewriting a damaged file from the page cache");
+            meter.repaired_blocks.inc();
             self.patches.has_hidden_damage.store(true, Ordering::Relaxed);
             Ok(verified)
         })

@@ -102,7 +102,7 @@ pub(super) async fn anywhere(mut lab: Lab) -> Checked {
         let span = bytes.len().min(*lab.dice.pick(&[100, usize::MAX]));
         let at = (bytes.len() - 1 - lab.dice.index(span)) as u64;
         let damaged = if lab.dice.percent(60) {
-            disk.flip_bit(name, 8 * at)
+            disk.flip_bit_under_cache(name, 8 * at)
         } else {
             disk.break_sector(name, at / 512)
         };
