@@ -10,6 +10,7 @@ use detcd_runtime::{Disk, Runtime};
 use tokio::sync::Notify;
 
 const COPY: &str = "unconfirmed-copy";
+const RECENT_CONFLICT: &str = "recent-conflict";
 /// The other member's id and generation follow.
 const DISPUTE: &str = "dispute-";
 /// Ends the name of a dispute over the history.
@@ -19,6 +20,8 @@ const HISTORY: &str = "-history";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Conflict {
+    /// It belongs to another cluster, although an operator has restored or forced this member's.
+    Lineage,
     /// Its snapshot has other rows at revisions that this member has.
     Rows,
     /// It has another state after the same entry.
@@ -41,6 +44,8 @@ pub struct Findings {
     pub disputes: BTreeMap<u64, Dispute>,
     /// Whether the state came in a snapshot, and no check has confirmed it since.
     pub is_copy: bool,
+    /// Whether a CORRUPT alarm for this member may stem from a conflict, and must end with it.
+    pub has_recent_conflict: bool,
     /// How many checks were asked for. Equal fingerprints prove nothing until a check has begun after the last request.
     pub checks_wanted: u64,
 }
@@ -60,14 +65,15 @@ impl Findings {
         self.checks_wanted += 1;
     }
 
-    /// A conflict of rows needs no file, because the next snapshot shows it again.
+    /// A conflict of lineages or rows needs no file, because the next call or snapshot shows it again.
     fn file_names(&self) -> BTreeSet<String> {
         let lasting = self.disputes.iter().filter(|(_, it)| it.conflict > Conflict::Rows);
         let names = lasting.map(|(id, it)| {
             let kind = if it.conflict == Conflict::History { HISTORY } else { "" };
             format!("{DISPUTE}{id:x}-{}{kind}", it.generation)
         });
-        names.chain(self.is_copy.then(|| COPY.to_owned())).collect()
+        let flags = [(self.is_copy, COPY), (self.has_recent_conflict, RECENT_CONFLICT)];
+        names.chain(flags.into_iter().filter(|it| it.0).map(|it| it.1.to_owned())).collect()
     }
 
     fn from_file_names(names: &[String]) -> Self {
@@ -82,6 +88,7 @@ impl Findings {
         };
         let is_copy = names.iter().any(|name| name == COPY);
         let mut findings = Self { is_copy, checks_wanted: u64::from(is_copy), ..Self::default() };
+        findings.has_recent_conflict = names.iter().any(|name| name == RECENT_CONFLICT);
         names.iter().filter_map(dispute).for_each(|(id, dispute)| findings.add(id, dispute));
         findings
     }
@@ -95,7 +102,7 @@ struct Files {
 }
 
 fn is_own(name: &str) -> bool {
-    name == COPY || name.starts_with(DISPUTE)
+    [COPY, RECENT_CONFLICT].contains(&name) || name.starts_with(DISPUTE)
 }
 
 /// Whether a data directory with these files has data that other members dispute.

@@ -81,10 +81,26 @@ impl<R: Runtime> SnapshotWriter<R> {
 
     /// The snapshot's revision; `None` until the snapshot is [complete](Self::complete), or if it is undecodable.
     pub fn revision(&self) -> Option<i64> {
+        self.revisions().map(|(_, revision)| revision)
+    }
+
+    /// Whether the complete snapshot lacks a row of this member that none of the sender's compactions has reached.
+    pub fn lacks_own_rows(&self) -> bool {
+        let known = self.shared.bases.dropped().zip(self.compact_revision());
+        known.is_some_and(|(dropped, compacted)| dropped.main > compacted)
+    }
+
+    /// The snapshot's oldest readable revision, under the same conditions as [`Self::revision`].
+    pub fn compact_revision(&self) -> Option<i64> {
+        self.revisions().map(|(compacted, _)| compacted)
+    }
+
+    fn revisions(&self) -> Option<(i64, i64)> {
         let Progress::Complete(received) = &self.progress else { return None };
-        let stored = received.view.meta.get(&MetaKey::Revision);
-        let restorer = Restorer::new(stored.map(|value| (MetaKey::Revision, value))).ok()?;
-        Some(restorer.finish().ok()?.revision())
+        let stored = |key| received.view.meta.get(&key).map(|value| (key, value));
+        let meta = [MetaKey::Revision, MetaKey::Compacted].into_iter().filter_map(stored);
+        let machine = Restorer::new(meta).ok()?.finish().ok()?;
+        Some((machine.compact_revision(), machine.revision()))
     }
 
     /// The earlier name of [`last_applied`](Self::last_applied).

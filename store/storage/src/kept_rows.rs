@@ -63,13 +63,14 @@ impl KeptRows {
         Ok(Self { base, last: last.unwrap_or(base), crc: hasher.crc, revisions })
     }
 
-    /// Removes the receiver's other rows from `from` on. If the rows differ, calls `differ` and fails. Blocks the thread.
+    /// Removes the receiver's other rows from `from` on, and returns the newest of them. If the rows differ, calls
+    /// `differ` and fails. Blocks the thread.
     pub(super) fn apply(
         &self,
         history: &mut History,
         from: Revision,
         differ: impl FnOnce(Mismatch),
-    ) -> Result<(), Error> {
+    ) -> Result<Option<Revision>, Error> {
         let (mut hasher, mut others) = (Hasher::default(), Vec::new());
         let mut listed = self.revisions.iter().peekable();
         history.rows(from, |revision, row| {
@@ -87,7 +88,7 @@ impl KeptRows {
             differ(missing.map_or(Mismatch::Content, |revision| Mismatch::Missing(*revision)));
             return Err(SnapshotError::Checksum { found: self.crc, expected: hasher.crc }.into());
         }
-        history.remove(&others)
+        history.remove(&others).map(|()| others.last().copied())
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {

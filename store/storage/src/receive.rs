@@ -22,6 +22,8 @@ struct Reusable {
     /// Whether the member's own rows have differed from those of a sender.
     is_state_unfit: bool,
     mismatch: Option<Mismatch>,
+    /// The newest row that a sender has lacked, since a transfer last began with the member's own rows.
+    dropped: Option<Revision>,
 }
 
 impl Bases {
@@ -41,6 +43,10 @@ impl Bases {
         };
         reusable.is_state_unfit &= !is_contradicted;
         is_contradicted
+    }
+
+    pub(super) fn dropped(&self) -> Option<Revision> {
+        self.lock().dropped
     }
 
     pub(super) fn clear(&self) {
@@ -118,17 +124,18 @@ impl Reception {
     }
 
     fn anew(&self, database: &Database) -> Appender {
-        self.bases.lock().interrupted = None;
+        let mut reusable = self.bases.lock();
+        (reusable.interrupted, reusable.dropped) = (None, None);
         database.appender(History::default())
     }
 
     /// `None` if the member has received or committed more rows since its offer. Its next offer includes them.
     fn rows_up_to(&mut self, database: &Database, base: Revision) -> Option<Appender> {
-        let interrupted = &mut self.bases.lock().interrupted;
+        let Reusable { interrupted, dropped, .. } = &mut *self.bases.lock();
         if interrupted.as_ref().is_some_and(|it| it.last() >= Some(base)) {
             return interrupted.take_if(|it| it.last() == Some(base));
         }
-        *interrupted = None;
+        (*interrupted, *dropped) = (None, None);
         self.keeps_state = true;
         Some(database.appender((*database.history()).clone())).filter(|it| it.last() <= Some(base))
     }
@@ -154,7 +161,10 @@ impl Reception {
             (reusable.is_state_unfit, reusable.mismatch) = (true, mismatch);
         }
         self.kept = Some((base, after(kept.last)));
-        applied.map(|()| rows)
+        let newest = applied?;
+        let dropped = &mut self.bases.lock().dropped;
+        *dropped = newest.max(*dropped);
+        Ok(rows)
     }
 }
 

@@ -16,11 +16,17 @@ use crate::divergence::alarm_for;
 
 /// The alarm stops all writes, so a majority first gets this many election timeouts to settle the dispute.
 const RAISE_AFTER: u32 = 2;
-/// A member ends its own alarm for this many election timeouts after its fence, because the leader may raise it late.
+/// A member that is not fenced ends its own alarm for this many election timeouts after a conflict, because the leader
+/// may raise it late. etcd's checks may also blame the member that turns out to be right.
 const END_WITHIN: u32 = 15;
 
-/// The members that the last survey found fenced or with another history, including this one.
-pub(super) type Sightings = BTreeSet<u64>;
+/// What the last survey has found.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Sightings {
+    /// The members that are fenced or have another history, including this one.
+    odd: BTreeSet<u64>,
+    has_conflict: bool,
+}
 
 impl<R: Runtime> Comparison<R> {
     fn sightings(&self) -> MutexGuard<'_, Sightings> {
@@ -29,19 +35,22 @@ impl<R: Runtime> Comparison<R> {
 
     pub(super) fn sight(&self, survey: &Survey, verdict: &Verdict) {
         let own = verdict.is_fenced.then(|| self.member.replica.member_id());
-        *self.sightings() = survey.odd_members().chain(own).collect();
+        *self.sightings() = Sightings {
+            odd: survey.odd_members().chain(own).collect(),
+            has_conflict: verdict.has_conflict,
+        };
     }
 
     pub(super) async fn keep_alarms(&self) {
         let (replica, own) = (&self.member.replica, self.member.replica.member_id());
         let timeout = replica.config().election_timeout();
         let mut since = BTreeMap::<u64, R::Instant>::new();
-        let (mut checked, mut fenced_at) =
-            (BTreeSet::new(), replica.is_fenced().then(R::Instant::now));
+        let (mut checked, mut conflict_at) = (BTreeSet::new(), R::Instant::now());
         loop {
             // Any client can raise an alarm, and so can etcd's checks. Both change the applied index.
             self.surveyed.notified().await;
-            let (sighted, raised) = (self.sightings().clone(), self.raised());
+            let (Sightings { odd: sighted, has_conflict }, raised) =
+                (self.sightings().clone(), self.raised());
             since.retain(|id, _| sighted.contains(id));
             if replica.leader() == Some(own) {
                 if !raised.is_subset(&checked) {
@@ -60,13 +69,18 @@ impl<R: Runtime> Comparison<R> {
                     }
                 }
             }
-            let is_recent = fenced_at.is_some_and(|at| at.elapsed() < END_WITHIN * timeout);
-            if replica.is_fenced() {
-                fenced_at = Some(R::Instant::now());
-            } else if is_recent && raised.contains(&own) {
+            let is_recent = replica.evidence().findings().has_recent_conflict;
+            // Without a leader, the member cannot know whether it has an alarm.
+            if has_conflict || replica.is_fenced() || replica.present_leader().is_none() {
+                conflict_at = R::Instant::now();
+            } else if conflict_at.elapsed() >= END_WITHIN * timeout {
+                replica.evidence().change(|findings| findings.has_recent_conflict = false);
+                continue;
+            }
+            if is_recent && !replica.is_fenced() && raised.contains(&own) {
                 self.propose_alarm(AlarmCommand::Deactivate(alarm_for(own))).await;
                 // The proposal may have failed.
-                fenced_at = Some(R::Instant::now());
+                conflict_at = R::Instant::now();
                 replica.evidence().suspect();
             }
         }

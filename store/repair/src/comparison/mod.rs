@@ -5,6 +5,7 @@
 mod alarms;
 mod checks;
 mod report;
+mod stalls;
 mod survey;
 mod torn_tail;
 mod verdict;
@@ -30,6 +31,7 @@ use tokio::sync::Notify;
 
 use self::alarms::Sightings;
 use self::checks::Checks;
+use self::stalls::Stalls;
 use self::survey::Survey;
 use self::verdict::Verdict;
 use crate::marker::{self, Stage};
@@ -57,8 +59,8 @@ pub struct Comparison<R: Runtime> {
     is_unsettled: AtomicBool,
     /// The last leader that has asked for a report.
     calling_leader: Mutex<Option<(u64, MemberNode)>>,
-    /// A member of the cluster that this lone founder has left by losing its disk.
-    former_peer: OnceLock<u64>,
+    /// Whether a request for a report has arrived, which shows that the member's peer URL leads to this process.
+    is_reached: AtomicBool,
     compared: Stop,
     ending: OnceLock<String>,
     has_ended: Stop,
@@ -81,7 +83,7 @@ impl<R: Runtime> Comparison<R> {
             surveyed: Notify::new(),
             is_unsettled: AtomicBool::new(true),
             calling_leader: Mutex::default(),
-            former_peer: OnceLock::new(),
+            is_reached: AtomicBool::new(false),
             compared: Stop::default(),
             ending: OnceLock::new(),
             has_ended: Stop::default(),
@@ -128,7 +130,7 @@ impl<R: Runtime> Comparison<R> {
         self.fence_for_disputes();
     }
 
-    /// Waits until the member is fenced, or has agreed with all members that can tell, or with a majority.
+    /// Waits until the member disputes another one's data, or agrees with a majority or with all members that can tell.
     pub async fn compared(&self) {
         self.compared.stopped().await;
     }
@@ -147,16 +149,21 @@ impl<R: Runtime> Comparison<R> {
     async fn run(&self) {
         let replica = &self.member.replica;
         let timeout = replica.config().election_timeout();
-        if replica.is_fenced() {
-            // A former peer is not in the member list, so no survey asks it. It needs time to call again.
-            R::sleep(timeout).await;
-        }
-        let (mut surveyed, mut is_suspected) = (None, false);
+        let (mut surveyed, mut is_suspected, mut stalls) = (None, false, Stalls::default());
         while !self.has_ended.is_stopped() {
-            let (begin, index) = (R::Instant::now(), Some(replica.state().applied_index()));
-            if self.is_unsettled.swap(false, Relaxed) || is_suspected || index != surveyed {
-                surveyed = index;
-                self.judge(self.survey().await).await;
+            let begin = R::Instant::now();
+            // Without a leader, a member would not notice that the others go on without it.
+            let position = replica
+                .present_leader()
+                .map(|_| (replica.status().raft_term, replica.state().applied_index()));
+            let has_changed = position.is_none() || position != surveyed;
+            if self.is_unsettled.swap(false, Relaxed) || is_suspected || has_changed {
+                surveyed = position;
+                let mut survey = self.survey().await;
+                if stalls.need_logs(&survey) {
+                    self.compare_logs(&mut survey).await;
+                }
+                self.judge(survey).await;
                 self.surveyed.notify_one();
             }
             R::sleep_until(begin + replica.heartbeat()).await;
@@ -196,7 +203,7 @@ impl<R: Runtime> Comparison<R> {
             return self.end("its data differs from that of the majority".into());
         }
         self.sight(&survey, &verdict);
-        if verdict.is_fenced || verdict.is_agreed {
+        if verdict.is_compared {
             self.compared.stop();
         }
         if verdict.is_fenced || !survey.is_unanimous() {
@@ -205,16 +212,24 @@ impl<R: Runtime> Comparison<R> {
     }
 
     fn decide(&self, survey: &Survey) -> Verdict {
-        self.member.replica.evidence().change(|findings: &mut Findings| {
+        let replica = &self.member.replica;
+        let history = replica.state().cluster_history();
+        // No survey asks a former peer, so only the operator can end a dispute with it.
+        let is_former_peer = |id: &u64, dispute: &mut Dispute| {
+            dispute.conflict == Conflict::History
+                && !survey.opinions.iter().any(|it| it.id == *id)
+                && !history.removed.contains(id)
+                && !history.lineage.is_deliberate()
+        };
+        replica.evidence().change(|findings: &mut Findings| {
             let is_current = survey.is_checked && survey.checks_wanted == findings.checks_wanted;
             let own = verdict::Own { is_voter: survey.is_voter, is_checked: is_current };
+            let mut former: BTreeMap<_, _> =
+                findings.disputes.extract_if(.., is_former_peer).collect();
             let mut verdict = verdict::decide(own, &survey.opinions, findings);
-            // A lone founder is a majority by itself, which must not end its dispute with a former peer.
-            if let Some(peer) = self.former_peer.get() {
-                let dispute = Dispute { conflict: Conflict::History, generation: 0 };
-                findings.disputes.insert(*peer, dispute);
-                verdict.is_fenced = true;
-            }
+            verdict.is_fenced |= !former.is_empty();
+            findings.disputes.append(&mut former);
+            findings.has_recent_conflict |= verdict.is_fenced || verdict.has_conflict;
             verdict
         })
     }
@@ -233,7 +248,7 @@ impl<R: Runtime> Comparison<R> {
             let known = members.iter().find(|it| it.id == *id && !it.name.is_empty());
             let name = known.map_or_else(|| format!("member {id:x}"), |it| it.name.clone());
             match (dispute.conflict, entries.get(id)) {
-                (Conflict::History, _) => format!("{name} has another history"),
+                (Conflict::History | Conflict::Lineage, _) => format!("{name} has another history"),
                 (Conflict::Rows, _) => format!("{name} has other values at the same revisions"),
                 (_, Some(index)) => format!("{name} has other data from entry {index} on"),
                 (_, None) => format!("{name} has other data"),
@@ -246,9 +261,11 @@ impl<R: Runtime> Comparison<R> {
     /// the other members keep calling it.
     async fn notice_former_peer(&self) {
         let peer = self.member.callers.former_peer().await;
-        self.former_peer.get_or_init(|| peer);
-        self.dispute(&[peer]);
-        self.member.replica.evidence().suspect();
+        let evidence = self.member.replica.evidence();
+        let dispute = Dispute { conflict: Conflict::History, generation: 0 };
+        evidence.change(|findings| findings.add(peer, dispute));
+        self.fence_for_disputes();
+        evidence.suspect();
     }
 
     /// Many networks do not let a member reach its own URL, so only an answer counts.
@@ -258,15 +275,18 @@ impl<R: Runtime> Comparison<R> {
         let own = members.iter().find(|it| it.id == replica.member_id() && members.len() > 1);
         let Some(peer_urls) = own.map(|it| it.peer_urls.clone()) else { return };
         let (urls, node) = (peer_urls.join(","), MemberNode { peer_urls, awaits_vote: false });
-        // No member has the id 0, so the metrics do not show this member as its own peer.
-        let reply = self.ask_over(0, self.request(replica.member_id()), &node).await;
-        replica.peers().forget(0, Purpose::Control);
-        let lineage = replica.state().cluster_history().lineage.to_string();
-        if reply.is_ok_and(|it| it.process != self.process && it.lineage == lineage) {
-            self.end(format!(
-                "another process runs as this member at {urls}: this data directory is a copy of \
-                 that member's; start with an empty data directory"
-            ));
+        while !self.is_reached.load(Relaxed) {
+            // No member has the id 0, so the metrics do not show this member as its own peer.
+            let reply = self.ask_over(0, self.request(replica.member_id()), &node).await;
+            replica.peers().forget(0, Purpose::Control);
+            let lineage = replica.state().cluster_history().lineage.to_string();
+            if reply.is_ok_and(|it| it.process != self.process && it.lineage == lineage) {
+                return self.end(format!(
+                    "another process runs as this member at {urls}: this data directory is a copy \
+                     of that member's; start with an empty data directory"
+                ));
+            }
+            R::sleep(replica.config().election_timeout()).await;
         }
     }
 }

@@ -71,7 +71,7 @@ impl<R: Runtime> Comparison<R> {
             last: last.map(codec::log_id_to_peer),
             voters: voters.into_iter().map(voter).collect(),
             barrier: barrier.map(codec::log_id_to_peer),
-            entry: entry.map(codec::log_id_to_peer),
+            entry: entry.or(log.purged().map(codec::log_id)).map(codec::log_id_to_peer),
             fingerprint: fingerprint.map(to_peer),
             earlier_values: if differs { state.fingerprints_up_to(index) } else { Vec::new() },
             log_checksum,
@@ -86,6 +86,7 @@ impl<R: Runtime> Comparison<R> {
     }
 
     fn note_caller(&self, request: &peer::ReportRequest) {
+        self.is_reached.store(true, Relaxed);
         if request.is_fenced {
             self.is_unsettled.store(true, Relaxed);
         }

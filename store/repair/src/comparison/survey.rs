@@ -1,18 +1,20 @@
 //! Asks all other members for their reports, and finds how each one's data relates to this member's.
 
 use std::collections::BTreeMap;
+use std::sync::PoisonError;
 
 use detcd_api::peer::report_reply::Phase;
 use detcd_api::peer::{self, LogId};
 use detcd_machine::Fingerprint;
 use detcd_raft::peers::Purpose;
 use detcd_raft::plausibility::fit_one_log;
-use detcd_raft::{MemberNode, codec};
+use detcd_raft::{MemberNode, codec, leader_of};
 use detcd_replica::Member;
 use detcd_replica::evidence::Conflict;
 use detcd_runtime::Runtime;
 use detcd_state::Lineage;
 use futures_util::future::join_all;
+use openraft_rt::WatchReceiver;
 use tonic::{Code, Status};
 
 use super::verdict::{Opinion, Relation};
@@ -22,7 +24,10 @@ use crate::service::comparison_client_on;
 /// This member's data before it asked.
 struct Own {
     applied: LogId,
+    purged: Option<LogId>,
     term: u64,
+    /// A term and its leader.
+    followed: Option<(u64, u64)>,
     lineage: Lineage,
     generation: u64,
     fingerprint: Option<Fingerprint>,
@@ -59,6 +64,14 @@ impl Survey {
                 || (reply.is_fenced && opinion.shares_history())
         };
         self.replies().filter(move |(opinion, reply)| is_odd(opinion, reply)).map(|(it, _)| it.id)
+    }
+
+    /// The members without a comparable fingerprint, each with the last index that both sides have applied.
+    pub(super) fn undecided(&self) -> impl Iterator<Item = (u64, u64)> {
+        let undecided = self.replies().filter(|(it, _)| it.relation == Relation::Undecided);
+        undecided.map(|(it, reply)| {
+            (it.id, reply.applied.map_or(0, |applied| applied.index).min(self.own.applied.index))
+        })
     }
 
     pub(super) fn is_unanimous(&self) -> bool {
@@ -111,15 +124,22 @@ impl<R: Runtime> Comparison<R> {
         let findings = replica.evidence().findings();
         let is_checked = self.is_checked(&findings);
         let applied = state.with_last_applied(|_, last_applied| last_applied.position);
+        let followed = {
+            let metrics = self.member.raft.server_metrics();
+            let metrics = metrics.borrow_watched();
+            leader_of(&metrics).map(|leader| (metrics.vote.leader_id.term, leader))
+        };
         let own = Own {
             applied: codec::log_id_to_peer(codec::log_id(applied)),
             term: replica.status().raft_term.max(applied.term),
+            purged: self.member.log.purged().map(codec::log_id).map(codec::log_id_to_peer),
+            followed,
             lineage: state.cluster_history().lineage.clone(),
             generation: replica.peers().own_generation(),
             fingerprint: state.fingerprint(applied.index),
         };
         let (this, others): (Vec<_>, Vec<_>) =
-            replica.members().into_iter().partition(|it| it.id == replica.member_id());
+            self.known_members().into_iter().partition(|it| it.id == replica.member_id());
         let leader = this.iter().filter(|it| replica.leader() == Some(it.id));
         let leader_urls: Vec<_> = leader.flat_map(|it| it.peer_urls.clone()).collect();
         let answers = join_all(others.iter().map(|member| {
@@ -149,6 +169,21 @@ impl<R: Runtime> Comparison<R> {
         survey
     }
 
+    /// A founder that has applied nothing knows only the leader that calls it, and a repair may have replaced it too.
+    fn known_members(&self) -> Vec<Member> {
+        let mut members = self.member.replica.members();
+        if members.is_empty() {
+            let leader = self.calling_leader.lock().unwrap_or_else(PoisonError::into_inner).clone();
+            let member = |(id, node): (u64, MemberNode)| Member {
+                id,
+                peer_urls: node.peer_urls,
+                ..Member::default()
+            };
+            members.extend(leader.map(member));
+        }
+        members
+    }
+
     fn add_answer(
         &self,
         survey: &mut Survey,
@@ -158,7 +193,7 @@ impl<R: Runtime> Comparison<R> {
         let state = self.member.replica.state();
         let (id, generation) = (member.id, state.generation(member.id));
         let relation = match &answer {
-            Ok(reply) => relation(&survey.own, reply, generation),
+            Ok(reply) => relation(&survey.own, (id, reply), generation),
             Err(status) if status.code() == Code::Unimplemented => Relation::Unable,
             Err(_) => Relation::Silent,
         };
@@ -209,7 +244,7 @@ fn node_of(member: &Member) -> MemberNode {
 }
 
 /// `generation` is the newest one that this member knows of the other member.
-fn relation(own: &Own, reply: &peer::ReportReply, generation: u64) -> Relation {
+fn relation(own: &Own, (id, reply): (u64, &peer::ReportReply), generation: u64) -> Relation {
     match reply.phase() {
         Phase::Running => {}
         Phase::UnusableData => return Relation::Silent,
@@ -217,16 +252,22 @@ fn relation(own: &Own, reply: &peer::ReportReply, generation: u64) -> Relation {
     }
     let leads = reply.is_leader && reply.term >= own.term;
     let lineage = Lineage::parse(&reply.lineage);
-    if !own.lineage.is_related(&lineage) || own.lineage.was_forced_since(&lineage) {
-        // The operator has chosen this member's history. The other member finds the conflict itself.
+    // The member may also be a newcomer that still applies the entries from before the forced recovery.
+    if own.lineage.is_related(&lineage) && own.lineage.was_forced_since(&lineage) {
+        return Relation::Silent;
+    }
+    if !own.lineage.is_related(&lineage) {
         return match own.lineage.is_deliberate() {
-            true => Relation::Silent,
+            true => Relation::Abandoned,
             false => Relation::OtherHistory { leads: reply.is_leader && !reply.is_fenced },
         };
     }
     let lacks_entries = leads && reply.last.map_or(0, |last| last.index) < own.applied.index;
     let mut committed = [reply.applied, reply.entry].into_iter().flatten();
-    if lacks_entries || committed.any(|id| !fit_one_log(id, own.applied)) {
+    // The entries of two leaders of one term have equal ids.
+    let is_rival = leads && own.followed.is_some_and(|it| it.0 == reply.term && it.1 != id);
+    let fits = |id| [own.applied].into_iter().chain(own.purged).all(|own| fit_one_log(id, own));
+    if lacks_entries || is_rival || !committed.all(fits) {
         return Relation::OtherHistory { leads };
     }
     match own.fingerprint.zip(reply.fingerprint.map(report::from_peer)) {
@@ -250,7 +291,9 @@ mod tests {
     fn relation_to(lineage: &str, change: impl FnOnce(&mut peer::ReportReply)) -> Relation {
         let own = Own {
             applied: id(3, 20).unwrap(),
+            purged: id(2, 8),
             term: 4,
+            followed: Some((4, 2)),
             lineage: Lineage::parse(lineage),
             generation: 0,
             fingerprint: Some(Fingerprint { check: 7, value: 1 }),
@@ -263,7 +306,7 @@ mod tests {
             ..Default::default()
         };
         change(&mut reply);
-        relation(&own, &reply, 1)
+        relation(&own, (3, &reply), 1)
     }
 
     #[test]
@@ -271,16 +314,22 @@ mod tests {
         let other = |leads| Relation::OtherHistory { leads };
         assert_eq!(relation_to("0.a", |_| {}), Relation::Undecided);
         assert_eq!(relation_to("0.a", |it| it.applied = id(4, 10)), other(false));
+        assert_eq!(relation_to("0.a", |it| it.applied = id(3, 7)), other(false));
         let ahead = |entry| relation_to("0.a", |it| (it.applied, it.entry) = (id(5, 30), entry));
         assert_eq!([ahead(id(3, 20)), ahead(id(5, 20))], [Relation::Undecided, other(false)]);
         let leading = |term| relation_to("0.a", |it| (it.is_leader, it.term) = (true, term));
-        assert_eq!([leading(3), leading(4)], [Relation::Undecided, other(true)]);
+        assert_eq!([leading(3), leading(5)], [Relation::Undecided, other(true)]);
+        let with_all_entries = |term| {
+            relation_to("0.a", |it| (it.is_leader, it.term, it.last) = (true, term, id(term, 30)))
+        };
+        assert_eq!([5, 4].map(with_all_entries), [Relation::Undecided, other(true)]);
     }
 
     #[test]
-    fn only_a_cluster_that_no_operator_chose_minds_another_lineage() {
+    fn a_restore_or_a_forced_recovery_abandons_other_lineages() {
         assert_eq!(relation_to("0.b", |_| {}), Relation::OtherHistory { leads: false });
-        assert_eq!(["5.b", "0.a.c"].map(|own| relation_to(own, |_| {})), [Relation::Silent; 2]);
+        let relations = ["5.b", "0.a.c"].map(|own| relation_to(own, |_| {}));
+        assert_eq!(relations, [Relation::Abandoned, Relation::Silent]);
     }
 
     #[test]

@@ -12,6 +12,8 @@ pub(super) enum Relation {
     /// The member runs an earlier release.
     Unable,
     NoData,
+    /// The member has another lineage, and an operator has chosen this member's.
+    Abandoned,
     /// The histories fit together, but one of the members has no fingerprint for the entry.
     Undecided,
     Same,
@@ -49,12 +51,14 @@ pub(super) struct Own {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Verdict {
     pub(super) is_fenced: bool,
+    /// Whether a member has another state, whoever is right.
+    pub(super) has_conflict: bool,
     /// Whether the member must also leave Raft.
     pub(super) is_excluded: bool,
     /// Whether a majority has the same history and another state, so that a repair loses nothing.
     pub(super) is_outvoted: bool,
-    /// Whether a majority has the same state, or all members that can tell.
-    pub(super) is_agreed: bool,
+    /// Whether the data is disputed, or is the same on a majority or on all members that can tell.
+    pub(super) is_compared: bool,
 }
 
 /// `others` has all other members. Updates `findings`.
@@ -71,8 +75,11 @@ pub(super) fn decide(own: Own, others: &[Opinion], findings: &mut Findings) -> V
     let followers = voters().filter(|it| it.shares_history() && !has(findings, it.id)).count();
     let has_other_leader =
         others.iter().any(|it| it.relation == Relation::OtherHistory { leads: true });
-    if is_majority(followers + usize::from(own.is_voter)) && !has_other_leader {
-        findings.disputes.retain(|_, it| it.conflict != Conflict::History);
+    if is_majority(followers + usize::from(own.is_voter)) {
+        findings.disputes.retain(|_, it| match it.conflict {
+            Conflict::History => has_other_leader,
+            conflict => conflict != Conflict::Lineage,
+        });
     }
     let is_witness = own.is_voter && !findings.is_copy;
     let is_confirmed =
@@ -90,21 +97,26 @@ pub(super) fn decide(own: Own, others: &[Opinion], findings: &mut Findings) -> V
     let is_open = |it: &Opinion| it.relation == Relation::Undecided;
     Verdict {
         is_fenced: !findings.disputes.is_empty(),
+        has_conflict: others.iter().any(|it| matches!(it.relation, Relation::OtherState(_))),
         is_excluded,
         is_outvoted: !is_excluded && others.iter().any(outvotes),
-        is_agreed: is_confirmed || (own.is_checked && !others.iter().any(is_open)),
+        is_compared: findings.disputes.values().any(|it| it.conflict > Conflict::Lineage)
+            || is_confirmed
+            || (own.is_checked && !others.iter().any(is_open)),
     }
 }
 
 fn update(own: Own, other: &Opinion, findings: &mut Findings) {
     let known = findings.disputes.remove(&other.id).filter(|it| it.generation >= other.generation);
-    let known = known.map(|it| match it.conflict {
-        Conflict::History if other.has_same_log => Conflict::State,
-        conflict => conflict,
+    let known = known.and_then(|it| match it.conflict {
+        Conflict::History if other.has_same_log => Some(Conflict::State),
+        Conflict::Lineage if other.shares_history() => None,
+        conflict => Some(conflict),
     });
     let conflict = match other.relation {
         Relation::NoData => None,
         Relation::Same if own.is_checked => None,
+        Relation::Abandoned => known.max(Some(Conflict::Lineage)),
         Relation::OtherState(_) => known.max(Some(Conflict::State)),
         Relation::OtherHistory { .. } => Some(Conflict::History),
         Relation::Silent | Relation::Unable | Relation::Undecided | Relation::Same => known,
@@ -193,6 +205,13 @@ mod tests {
             let surveys = [dispute.clone(), silence.clone(), end];
             assert_eq!(outcomes(&surveys), ["fenced", "fenced", "serves"]);
         }
+    }
+
+    #[test]
+    fn a_chosen_lineage_yields_only_while_it_has_no_majority() {
+        let surveys = [[Abandoned; 2], [Silent; 2], [Undecided, Abandoned], [Silent; 2]];
+        let surveys = surveys.map(|it| voters(&it));
+        assert_eq!(outcomes(&surveys), ["fenced", "fenced", "serves", "serves"]);
     }
 
     #[test]

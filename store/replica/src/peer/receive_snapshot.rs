@@ -89,11 +89,13 @@ fn has_other_rows<R: Runtime>(replica: &Replica<R>) -> bool {
     state.storage().take_contradiction(state.with_machine(|machine| machine.compact_revision()))
 }
 
-/// Whether the snapshot has later entries than this member, but an earlier revision.
+/// Whether the snapshot has later entries than this member, but an earlier revision or compaction, or too few rows.
 fn lacks_revisions<R: Runtime>(replica: &Replica<R>, snapshot: &SnapshotWriter<R>) -> bool {
     replica.state().with_last_applied(|machine, own| {
         snapshot.last_applied().is_some_and(|it| it.position.index > own.position.index)
-            && snapshot.revision().is_some_and(|revision| revision < machine.revision())
+            && (snapshot.revision().is_some_and(|revision| revision < machine.revision())
+                || snapshot.compact_revision().is_some_and(|it| it < machine.compact_revision())
+                || snapshot.lacks_own_rows())
     })
 }
 

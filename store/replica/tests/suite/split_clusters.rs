@@ -137,7 +137,12 @@ fn k2_a_founder_that_began_again_in_isolation_is_fenced_when_its_peers_return() 
             (1..=3).for_each(|member| cluster.kill(member));
             cluster.restart(1);
             wait(4).await;
+            assert!(operator.is_fenced(1).await);
+            cluster.kill(1);
+            cluster.restart_founder_with(1, |config| config.force_new_cluster = true);
+            wait(4).await;
             assert_eq!(operator.keys(1).await, ["ghost"]);
+            assert!(operator.put(1, "ghost").await);
         });
     }
 }

@@ -138,18 +138,21 @@ async fn forced_member(mut lab: Lab) -> Checked {
     }
     let rival = lab.members.status(stranger).term;
     require(rival > term, || format!("the old cluster's term {rival} does not exceed {term}"))?;
+    put(&lab.connect(stranger).await?, "old", 0).await?;
     cluster.heal(1, stranger);
     cluster.heal(stranger, 1);
-    put(&lab.connect(stranger).await?, "old", 0).await?;
     wait(MEETING_MILLIS).await;
 
     lab.expect_keys(1, &["before", "new"]).await?;
-    lab.expect_keys(stranger, &["before", "old"]).await?;
+    // The old leader may be fenced by now, so a client could not read its keys.
+    let keys = cluster.look(stranger, usize::MAX).map_or(Vec::new(), |view| view.keys);
+    let keys = Vec::from_iter(keys.into_iter().map(|live| live.key));
+    require(keys == ["before", "old"], || format!("the old leader has {keys:?}"))?;
     require(lab.members.status(1).term == term, || "the old cluster ends a term".to_owned())
 }
 
-/// The founder loses its disk while its peers are unreachable. It is fenced from their first call on, until it
-/// restarts and they no longer call.
+/// The founder loses its disk while its peers are unreachable. It is fenced from their first call on, until an
+/// operator forces it.
 async fn lone_founder(mut lab: Lab) -> Checked {
     let cluster = lab.members.cluster.clone();
     put(&lab.ready().await?, "before", 0).await?;
@@ -178,6 +181,10 @@ async fn lone_founder(mut lab: Lab) -> Checked {
 
     [1, peers[0], peers[1]].into_iter().for_each(|member| cluster.kill(member));
     cluster.restart(1);
+    wait(MEETING_MILLIS).await;
+    lab.await_fence(1).await?;
+    cluster.kill(1);
+    cluster.restart_founder_with(1, |config| config.force_new_cluster = true);
     lab.await_service(1).await?;
     lab.expect_keys(1, &["new"]).await
 }
