@@ -25,6 +25,8 @@ named! {
         LastBit = "last-bit",
         /// Noise from one of the last bytes that were written to the log to the end of its block.
         LastBlock = "last-block",
+        /// The log ends within one of its last frames, as after a torn write.
+        LastCut = "last-cut",
         /// Another value in one row of the database, with valid checksums.
         Value = "value",
     }

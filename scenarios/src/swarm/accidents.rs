@@ -2,6 +2,9 @@
 //!
 //! A plan consists of rounds. In each round, some members are available, and the others are down or cut off. Accidents
 //! happen between two rounds. A volume that was copied, detached or swapped returns a few rounds later.
+//!
+//! Raft's safety rests on the members that two quorums share. So some plans go in cycles of three rounds: all members,
+//! one quorum, and another quorum. The accident of a cycle takes effect between the two quorums, on their common member.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,6 +16,9 @@ use crate::step::{Accident, Action, LinkFault, MachineFault, Split, Step, Volume
 
 /// A member must notice within ten election timeouts that it has no quorum. Some rounds last longer than that.
 const LONG_ROUND_MS: u64 = 6_500;
+const CYCLE: u64 = 3;
+/// In a cycle, each round has time for an election or a repair, and for some requests.
+const CYCLE_ROUND_MIN: Duration = Duration::from_millis(1_400);
 
 #[derive(Debug, Clone, Copy)]
 enum Kind {
@@ -25,7 +31,7 @@ enum Kind {
 }
 
 /// Each kind with its weight. The kinds that need several rounds come more often.
-const KINDS: [(Kind, u64); 10] = [
+const KINDS: [(Kind, u64); 11] = [
     (Kind::Loss, 3),
     (Kind::LateMount, 5),
     (Kind::Rollback, 4),
@@ -33,7 +39,8 @@ const KINDS: [(Kind, u64); 10] = [
     (Kind::Swap, 1),
     (Kind::Damage(VolumeDamage::Bit), 1),
     (Kind::Damage(VolumeDamage::Block), 1),
-    (Kind::Damage(VolumeDamage::LastBit), 2),
+    (Kind::Damage(VolumeDamage::LastBit), 3),
+    (Kind::Damage(VolumeDamage::LastCut), 3),
     (Kind::Damage(VolumeDamage::LastBlock), 1),
     (Kind::Damage(VolumeDamage::Value), 3),
 ];
@@ -69,16 +76,27 @@ pub(super) fn steps(mut dice: Dice, members: usize, from: Duration) -> (Vec<Step
     let (has_slow_disks, has_full_disks) = (dice.percent(40), dice.percent(25));
     let now = from + dice.millis(100..=1_000);
     let order = dice.shuffled((1..=members).collect());
-    let has_pivot = dice.percent(60);
+    let is_cyclic = dice.percent(60);
+    let has_pivot = is_cyclic || dice.percent(40);
     let (steps, returns, is_cut) = (Vec::new(), Vec::new(), false);
     let mut rounds = Rounds { dice, order, has_pivot, kinds, now, steps, returns, is_cut };
+    if is_cyclic {
+        (0..count / CYCLE).for_each(|_| rounds.cycle(has_full_disks));
+        return (rounds.steps, rounds.now);
+    }
     for round in 0..count {
-        let (available, length) = rounds.limit_availability();
+        let available = rounds.count([38, 55, 7], members);
+        let (available, length) = rounds.limit_availability(available);
         rounds.return_volumes();
         if round == 0 || rounds.dice.percent(rate) {
-            rounds.accident();
+            let (victims, is_first) = (rounds.count([65, 25, 10], 1), rounds.dice.percent(80));
+            let (now, later) = rounds.accident(victims, is_first);
+            now.into_iter().for_each(|action| rounds.add(action));
+            let due = rounds.dice.between(1..=3);
+            rounds.returns.extend(later.into_iter().map(|action| (due, action)));
         }
-        rounds.start(available, has_slow_disks);
+        let is_slow = has_slow_disks && rounds.dice.percent(60);
+        rounds.start(available, is_slow);
         rounds.load(length, has_full_disks);
     }
     (rounds.steps, rounds.now)
@@ -113,16 +131,46 @@ impl Rounds {
         }
     }
 
-    /// Stops or cuts off some members. Returns the members that are to run, and the length of the round.
-    fn limit_availability(&mut self) -> (Vec<usize>, Duration) {
+    /// Chooses between `first`, a quorum, and any number of members.
+    fn count(&mut self, weights: [u64; 3], first: usize) -> usize {
+        let (members, any) = (self.order.len(), 1 + self.dice.index(self.order.len()));
+        [first, members / 2 + 1, any][self.dice.weighted(&weights)]
+    }
+
+    fn cycle(&mut self, has_full_disks: bool) {
+        let (members, quorum) = (self.order.len(), self.order.len() / 2 + 1);
+        let victims = self.count([75, 25, 0], 1);
+        // A majority can decide alone, so the question is whether it waits for a slow member.
+        let is_majority = victims >= quorum;
+        let mut pending = Vec::new();
+        for (round, count) in
+            [members, quorum, if is_majority { members } else { quorum }].into_iter().enumerate()
+        {
+            let (available, length) = self.limit_availability(count);
+            let mut due = Vec::new();
+            if round == 0 {
+                (due, pending) = self.accident(victims, true);
+                if pending.is_empty() {
+                    std::mem::swap(&mut due, &mut pending);
+                }
+            } else if round == 2 {
+                due = std::mem::take(&mut pending);
+            }
+            let is_slow = is_majority && !due.is_empty() && self.dice.percent(70);
+            due.into_iter().for_each(|action| self.add(action));
+            self.start(available, is_slow);
+            self.load(length.max(CYCLE_ROUND_MIN), has_full_disks);
+        }
+    }
+
+    /// Stops or cuts off all but `count` members. Returns the members that are to run, and the length of the round.
+    fn limit_availability(&mut self, count: usize) -> (Vec<usize>, Duration) {
         if std::mem::take(&mut self.is_cut) {
             self.add(Action::Heal);
         }
         self.reorder();
         let (mut all, mut length) = (self.order.clone(), self.dice.millis(300..=2_000));
-        let (members, any) = (all.len(), 1 + self.dice.index(all.len()));
-        let count = [members, members / 2 + 1, any][self.dice.weighted(&[38, 55, 7])];
-        if count < members && self.dice.percent(30) {
+        if count < all.len() && self.dice.percent(30) {
             let groups = [&all[..count], &all[count..]].map(|it| it.iter().copied().collect());
             let splits = [Split::Groups(groups.into()), Split::MinorityWith(Who::Leader)];
             let split = self.dice.pick(&splits).clone();
@@ -151,10 +199,9 @@ impl Rounds {
         }
     }
 
-    fn accident(&mut self) {
-        let (members, any) = (self.order.len(), 1 + self.dice.index(self.order.len()));
-        let count = [1, members / 2 + 1, any][self.dice.weighted(&[65, 25, 10])];
-        let is_first = self.dice.percent(80);
+    /// Returns the steps with which an accident of `count` members begins, and those with which it ends.
+    fn accident(&mut self, count: usize, is_first: bool) -> (Vec<Action>, Vec<Action>) {
+        let members = self.order.len();
         let order =
             if is_first { self.order.clone() } else { self.dice.shuffled(self.order.clone()) };
         let who = listed(&order[..count]);
@@ -165,7 +212,7 @@ impl Rounds {
             Action::Accident(who.clone(), accident(name.clone()))
         };
         let (copy, detach, attach) = (Accident::Copy, Accident::Detach, Accident::Attach);
-        let (now, later) = match *self.dice.pick(&self.kinds) {
+        match *self.dice.pick(&self.kinds) {
             Kind::Loss => (vec![step(&who, detach, &name)], vec![]),
             Kind::LateMount => (vec![step(&who, detach, &name)], vec![step(&who, attach, &name)]),
             Kind::Rollback => (vec![step(&who, copy, &name)], vec![step(&who, attach, &name)]),
@@ -180,15 +227,12 @@ impl Rounds {
                 vec![step(&one, attach, &name), step(&other, attach, &second)],
             ),
             Kind::Damage(damage) => (vec![Action::Accident(who, Accident::Damage(damage))], vec![]),
-        };
-        now.into_iter().for_each(|action| self.add(action));
-        let rounds = self.dice.between(1..=3);
-        self.returns.extend(later.into_iter().map(|action| (rounds, action)));
+        }
     }
 
     /// Starts the members together, or one after the other. One of them may take long to load its data.
-    fn start(&mut self, mut members: Vec<usize>, has_slow_disks: bool) {
-        if has_slow_disks && self.dice.percent(60) {
+    fn start(&mut self, mut members: Vec<usize>, is_slow: bool) {
+        if is_slow {
             let slow = listed(&members.split_off(members.len() - 1));
             let (times, lasting) = (*self.dice.pick(&[200, 1_000]), self.dice.millis(500..=2_000));
             self.add(Action::Machine(slow.clone(), MachineFault::Kill));
@@ -205,7 +249,7 @@ impl Rounds {
         }
     }
 
-    /// Lets the round pass, perhaps with a burst of writes or a full disk in its middle.
+    /// Lets the round pass, perhaps with bursts of writes or a full disk.
     fn load(&mut self, length: Duration, has_full_disks: bool) {
         let end = self.now + length;
         self.now += Duration::from_millis(self.dice.below(length.as_millis() as u64));
@@ -217,6 +261,11 @@ impl Rounds {
         if self.dice.percent(25) {
             let puts = self.dice.between(4..=40);
             self.add(Action::Burst { puts, bytes: 0 });
+        }
+        // The last writes of a round are only in the logs when the next accident happens.
+        if self.dice.percent(60) {
+            self.now = self.now.max(end - self.dice.millis(10..=40));
+            self.add(Action::Burst { puts: 2, bytes: 0 });
         }
         self.now = end;
     }

@@ -10,6 +10,7 @@ use sim::disk::SimDisk;
 
 use crate::dice::Dice;
 use crate::run::operator::mistakes::{Files, edit_value, files_of, write_all};
+use crate::step::VolumeDamage;
 
 const BLOCK_BYTES: usize = 4_096;
 /// The choices for the size of the log's end: a part of a small entry, a whole one, or a few.
@@ -43,12 +44,13 @@ pub(super) fn has_log(files: &Files) -> bool {
     files.keys().any(|name| wal::is_segment(name))
 }
 
-/// Flips a bit, or fills the rest of a block with noise. Returns the place. `None` if there is no suitable file.
+/// Returns the place of the damage. `None` if there is no suitable file.
 pub(super) fn corrupt(
     files: &mut Files,
-    (is_block, is_last): (bool, bool),
+    damage: VolumeDamage,
     dice: &mut Dice,
 ) -> Option<(Part, String)> {
+    let is_last = !matches!(damage, VolumeDamage::Bit | VolumeDamage::Block);
     let newest = files.keys().rfind(|name| wal::is_segment(name)).cloned();
     let part = |name: &str| match name {
         _ if newest.as_deref() == Some(name) => Some(Part::LogEnd),
@@ -66,9 +68,15 @@ pub(super) fn corrupt(
     let chosen = dice.index(targets.len());
     let (part, name, used, bytes) = targets.get_mut(chosen)?;
     let range = if is_last { *dice.pick(&LAST_BYTES) } else { *used };
-    let at = *used - 1 - dice.index(range.min(*used));
-    bytes[at] ^= 1 << dice.below(8);
-    if is_block {
+    let mut at = *used - 1 - dice.index(range.min(*used));
+    if damage == VolumeDamage::LastCut {
+        // Frames begin at even offsets. A cut between two frames would leave no trace, like a rollback.
+        at = (1..=at).rfind(|at| at % 2 == 1 && bytes[at - 1] != 0 && bytes[*at] != 0)?;
+        bytes.truncate(at);
+    } else {
+        bytes[at] ^= 1 << dice.below(8);
+    }
+    if matches!(damage, VolumeDamage::Block | VolumeDamage::LastBlock) {
         let end = (at + 1).next_multiple_of(BLOCK_BYTES).min(bytes.len());
         bytes[at + 1..end].fill_with(|| random_byte(dice));
     }

@@ -7,8 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use detcd_machine::{Revision, Row};
 use detcd_node::observer::Observation;
 use sim::cluster::Record;
+
+use super::replayed::Replayed;
 
 /// A node of the tree. The default is the root, the state of a new store.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -134,12 +137,34 @@ impl Histories {
         !self.includes(one, other) && !self.includes(other, one)
     }
 
+    pub(super) fn digest(&self, state: State) -> u64 {
+        match self.nodes[state.0].record.as_ref().map(|record| &record.observation) {
+            Some(Observation::Applied { digest, .. }) => *digest,
+            _ => 0,
+        }
+    }
+
     /// The first and the last state with this revision in the history that ends with `end`.
     pub(super) fn at_revision(&self, end: State, revision: i64) -> Option<(State, State)> {
         let earlier = self.ancestry(end).skip_while(|state| self.revision(*state) > revision);
         let mut equal = earlier.take_while(|state| self.revision(*state) == revision);
         let last = equal.next()?;
         Some((equal.last().unwrap_or(last), last))
+    }
+
+    /// Whether the rows of `later` show that it does not continue `earlier`. Two histories may write equal rows, and a
+    /// compaction may remove all that differ.
+    pub(super) fn rows_contradict(&self, later: State, earlier: State) -> bool {
+        let (theirs, own) = (Replayed::of(&self.log(later)), Replayed::of(&self.log(earlier)));
+        let comparable = theirs.machine.compact_revision() + 1..=own.machine.revision();
+        let is_comparable = |(at, _): &(&Revision, &Row)| comparable.contains(&at.main);
+        self.revision(later) < self.revision(earlier)
+            || theirs.machine.compact_revision() < own.machine.compact_revision()
+            || theirs.rows.0.iter().filter(is_comparable).ne(own
+                .rows
+                .0
+                .iter()
+                .filter(is_comparable))
     }
 
     /// The last state of each genuine history.

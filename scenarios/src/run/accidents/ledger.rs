@@ -71,6 +71,10 @@ pub(super) struct Ledger {
     blind_periods: Vec<BlindPeriod>,
     /// For each member: when it became leader (true), and when it started or took another role (false).
     roles: BTreeMap<usize, Vec<(Duration, bool)>>,
+    /// The first leader of each term.
+    leaders: BTreeMap<u64, usize>,
+    /// Whether two members have led one term. Their logs are two histories, even if they have equal entries so far.
+    pub(super) has_rival_leaders: bool,
     /// The members whose last start found no vote for any member, as after a repair.
     abstaining: BTreeSet<usize>,
     /// The members that have served with a foreign volume.
@@ -95,6 +99,8 @@ impl Ledger {
             conflicts: Vec::new(),
             blind_periods: Vec::new(),
             roles: BTreeMap::new(),
+            leaders: BTreeMap::new(),
+            has_rival_leaders: false,
             abstaining: BTreeSet::new(),
             impostors: BTreeSet::new(),
             overwritten: Vec::new(),
@@ -159,8 +165,11 @@ impl Ledger {
                 self.roles.entry(member).or_default().push((time, false));
                 self.start(member, time, (*applied, *last_log));
             }
-            Observation::Role { is_leader, .. } => {
+            Observation::Role { is_leader, term, .. } => {
                 self.roles.entry(member).or_default().push((time, *is_leader));
+                if *is_leader && *self.leaders.entry(*term).or_insert(member) != member {
+                    self.note_rival(member, time, *term);
+                }
             }
             Observation::Restored { index, term, digest, .. } => {
                 self.load(record, (*index, *term), *digest);
@@ -184,6 +193,17 @@ impl Ledger {
             }
             Observation::Failed { reason } => self.stop(member, time, reason),
             _ => {}
+        }
+    }
+
+    fn note_rival(&mut self, member: usize, time: Duration, term: u64) {
+        self.has_rival_leaders = true;
+        if !self.was_blind(time, time) {
+            let message = format!(
+                "member {member} is the second leader of term {term}, although the members could \
+                 have noticed all accidents"
+            );
+            self.findings.add_at(time, "one history", message);
         }
     }
 
@@ -239,7 +259,13 @@ impl Ledger {
         };
         if !is_own || !self.histories.includes(volume.state, state) {
             let is_repair = is_start && self.abstaining.contains(&member);
-            self.note_replacement(member, time, state);
+            // A snapshot replaces a purged log, so only its rows can show another history.
+            let old = self.volumes.of(member).state;
+            if !self.histories.includes(state, old)
+                && (is_start || self.histories.rows_contradict(state, old))
+            {
+                self.note_replacement(member, time, state);
+            }
             self.note_wrong_values(member, time);
             if is_repair {
                 self.volumes.repair(member, index);
@@ -299,9 +325,6 @@ impl Ledger {
 
     fn note_replacement(&mut self, member: usize, time: Duration, new: State) {
         let volume = self.volumes.of(member);
-        if self.histories.includes(new, volume.state) {
-            return;
-        }
         let others = self.volumes.all().filter(|(other, it)| *other != member && !it.is_damaged());
         let left = others.map(|(_, volume)| volume.state).chain([new]).collect();
         let mut files = &self.set_aside(member) - &volume.set_aside;
@@ -361,6 +384,16 @@ impl Ledger {
         }
     }
 
+    /// Later writes and a compaction can remove all differences. A check then gives both members the same digest again.
+    fn are_in_conflict(&self, one: usize, other: usize) -> bool {
+        let [first, second] = [one, other].map(|member| self.volumes.of(member).state);
+        let data =
+            |member| self.members.cluster.look(member, usize::MAX).map(|it| (it.revision, it.keys));
+        self.histories.conflict(first, second)
+            && (self.histories.digest(first) != self.histories.digest(second)
+                || data(one) != data(other))
+    }
+
     fn note_conflicts(&mut self, now: Duration) {
         if self.histories.split.is_none() && self.changed_values.is_empty() {
             return;
@@ -368,7 +401,7 @@ impl Ledger {
         let mut earlier = std::mem::take(&mut self.conflicts);
         for (one, other) in pairs(&self.members.all().collect::<Vec<_>>()) {
             let Some(since) = self.contact.connected_since(one, other) else { continue };
-            if self.histories.conflict(self.volumes.of(one).state, self.volumes.of(other).state) {
+            if self.are_in_conflict(one, other) {
                 let goes_on = |it: &Conflict| it.members == (one, other) && it.from >= since;
                 let place = earlier.iter().position(goes_on);
                 let from = place.map_or(now, |place| earlier.remove(place).from);

@@ -16,6 +16,7 @@ mod ledger;
 mod probes;
 mod promises;
 mod recovery;
+mod replayed;
 mod volumes;
 
 use std::collections::BTreeMap;
@@ -207,24 +208,19 @@ impl Accidents {
     ) -> Result<String, String> {
         let mut saved = self.stop_and_copy(member);
         let unsuitable = || format!("member {member} has no data for `{}`", damage.name());
-        let shape = match damage {
-            VolumeDamage::Bit => (false, false),
-            VolumeDamage::Block => (true, false),
-            VolumeDamage::LastBit => (false, true),
-            VolumeDamage::LastBlock => (true, true),
-            VolumeDamage::Value => {
-                let changing = files::change_value(&self.members.world, &mut saved.files, dice);
-                let change = changing.await.ok_or_else(unsuitable)?;
-                let text = format!("gets another value at revision {}", change.revision);
-                // A restart loop may have started the member meanwhile.
-                self.stop_and_copy(member);
-                saved.volume.wrong_values.insert(self.ledger.lock().changed_values.len());
-                self.ledger.lock().changed_values.push(change);
-                self.attach(member, saved);
-                return Ok(text);
-            }
-        };
-        let (part, place) = files::corrupt(&mut saved.files, shape, dice).ok_or_else(unsuitable)?;
+        if damage == VolumeDamage::Value {
+            let changing = files::change_value(&self.members.world, &mut saved.files, dice);
+            let change = changing.await.ok_or_else(unsuitable)?;
+            let text = format!("gets another value at revision {}", change.revision);
+            // A restart loop may have started the member meanwhile.
+            self.stop_and_copy(member);
+            saved.volume.wrong_values.insert(self.ledger.lock().changed_values.len());
+            self.ledger.lock().changed_values.push(change);
+            self.attach(member, saved);
+            return Ok(text);
+        }
+        let (part, place) =
+            files::corrupt(&mut saved.files, damage, dice).ok_or_else(unsuitable)?;
         self.write(member, &saved.files);
         let volumes = &mut self.ledger.lock().volumes;
         match part {

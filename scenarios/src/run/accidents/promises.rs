@@ -30,7 +30,7 @@ struct Answer<'h> {
     first: State,
     last: State,
     is_linearizable: bool,
-    /// False if a changed value may have caused the answer.
+    /// False if a changed value may have caused the answer, or a leader with another history.
     is_genuine: bool,
 }
 
@@ -77,7 +77,14 @@ impl Promises<'_> {
             let is_involved = source == member
                 || (!matches!(request, Request::Range(_))
                     && self.ledger.has_led(source, call, end));
-            !is_involved || meanwhile(source).iter().all(|it| it.has_true_values)
+            let is_alike = |it: &Reached| {
+                let own = meanwhile(member).last();
+                own.is_none_or(|own| !self.ledger.histories.conflict(own.state, it.state))
+            };
+            let states = meanwhile(source);
+            !is_involved
+                || (states.iter().all(|it| it.has_true_values)
+                    && (source == member || states.last().is_none_or(is_alike)))
         });
         let at_revision = |it: &Reached| self.ledger.histories.at_revision(it.state, revision);
         let Some((first, last)) = meanwhile(member).iter().rev().find_map(at_revision) else {
@@ -233,11 +240,12 @@ impl Promises<'_> {
                 created.entry(revision).or_insert(record.time);
             }
         }
-        // Another history may share its beginning with this one, and lack the rest.
+        // Another history may share its beginning with this one, and lack the rest or write it again.
         let is_from_elsewhere = |answer: &Answer<'_>| {
+            let next = answer.revision + i64::from(matches!(answer.request, Request::Range(_)));
             answer.is_linearizable
                 && self.ledger.was_blind(answer.call, answer.end)
-                && created.get(&(answer.revision + 1)).is_some_and(|time| *time < answer.call)
+                && created.get(&next).is_some_and(|time| *time < answer.call)
         };
         let belongs = |it: &Answer<'_>| {
             it.is_genuine && self.ledger.histories.includes(end, it.last) && !is_from_elsewhere(it)

@@ -10,7 +10,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use detcd_api::etcdserverpb::PutRequest;
+use detcd_api::etcdserverpb::{LeaseGrantRequest, LeaseLeasesRequest, PutRequest};
 use detcd_machine::LiveKey;
 use detcd_node::config::ClusterState;
 use openraft_rt::AsyncRuntime;
@@ -26,6 +26,8 @@ use crate::workload::{MaintenanceSession, Session, restore_onto};
 
 const ATTEMPT: Duration = Duration::from_secs(1);
 const POLL: Duration = Duration::from_millis(50);
+/// No client of the workload uses this id.
+const LEASE: i64 = i64::MAX;
 
 /// Why a mistake or a drill did not end well.
 pub(crate) enum Trouble {
@@ -113,7 +115,8 @@ impl CarelessOperator {
     }
 
     /// The restored members end with the snapshot's keys, and without the later writes of the old cluster. After
-    /// `--bump-revision`, the old cluster's revisions count as compacted.
+    /// `--bump-revision`, the old cluster's revisions count as compacted. One member may get another snapshot of the
+    /// same revision, and must not go on serving it.
     async fn rolling_restore(&mut self) -> Checked {
         let source = self.pick(|_| true)?;
         let mut waiting: Vec<usize> = (1..=self.cluster().founders()).collect();
@@ -122,11 +125,12 @@ impl CarelessOperator {
         }
         let before = self.keys(source)?;
         let (old_revision, bump) = (self.revisions(source).1, *self.dice.pick(&[0, 1_000]));
-        let session = Session::new(self.session.machine().clone(), self.session.recorder());
-        MaintenanceSession { session, member: source }.save_snapshot().await;
-        let saved = self.session.recorder().take_snapshots().pop();
-        let saved =
-            saved.ok_or_else(|| Trouble::Violation(format!("member {source} sent no snapshot")))?;
+        let saved = self.save(source).await?;
+        let mut snapshots = vec![saved.clone(); waiting.len()];
+        let is_mixed = waiting.len() > 2 && self.dice.percent(40) && self.grant_lease(source).await;
+        if is_mixed {
+            snapshots[self.dice.index(waiting.len())] = self.save(source).await?;
+        }
         self.write_some(&[source], "old cluster").await;
         while !waiting.is_empty() {
             let member = waiting.swap_remove(self.dice.index(waiting.len()));
@@ -135,12 +139,16 @@ impl CarelessOperator {
             let founders =
                 self.cluster().founder_config(member).cluster().expect("founders have valid flags");
             let name = "the snapshot of the rolling restore";
-            restore_onto(disk, &founders, name, &saved.file, bump).await;
+            restore_onto(disk, &founders, name, &snapshots[member - 1], bump).await;
             self.cluster().restart(member);
             self.interrupt_start(member).await;
             self.pause().await;
         }
         for member in self.members.all() {
+            if is_mixed {
+                self.serves_no_lease(member).await?;
+                continue;
+            }
             self.write(member, "new cluster").await?;
             self.has_only(member, &before, "new cluster")?;
             let (least, (compacted, revision)) = (old_revision + bump, self.revisions(member));
@@ -150,6 +158,45 @@ impl CarelessOperator {
                      after a restore of {old_revision} with a bump of {bump}"
                 )
             })?;
+        }
+        Ok(())
+    }
+
+    async fn save(&self, member: usize) -> Checked<Vec<u8>> {
+        let session = Session::new(self.session.machine().clone(), self.session.recorder());
+        MaintenanceSession { session, member }.save_snapshot().await;
+        let saved = self.session.recorder().take_snapshots().pop().map(|saved| saved.file);
+        saved.ok_or_else(|| Trouble::Violation(format!("member {member} sent no snapshot")))
+    }
+
+    /// Changes the state, but not the revision.
+    async fn grant_lease(&self, member: usize) -> bool {
+        let Ok(client) = self.client.api(member, ATTEMPT).await else { return false };
+        let (limit, mut leases) = (ATTEMPT + self.client.slack(), client.lease());
+        let granting = leases.lease_grant(LeaseGrantRequest { id: LEASE, ttl: 3_600 });
+        matches!(SimRuntime::timeout(limit, granting).await, Ok(Ok(_)))
+    }
+
+    /// Waits until the member lists no lease [`LEASE`], or refuses to answer because the data differs.
+    async fn serves_no_lease(&self, member: usize) -> Checked {
+        let is_settled = async || {
+            let mut leases = self.client.api(member, ATTEMPT).await.ok()?.lease();
+            let listing = leases.lease_leases(LeaseLeasesRequest {});
+            Some(match SimRuntime::timeout(ATTEMPT + self.client.slack(), listing).await.ok()? {
+                Ok(listed) => listed.get_ref().leases.iter().all(|lease| lease.id != LEASE),
+                Err(status) => status.message().contains("is fenced"),
+            })
+        };
+        let deadline = self.members.world.true_time() + self.limit;
+        while is_settled().await != Some(true) {
+            require(self.members.world.true_time() < deadline, || {
+                format!("member {member} neither has the data of the majority, nor is fenced")
+            })?;
+            // A repair begins with a restart.
+            if !self.members.is_up(member) {
+                self.cluster().restart(member);
+            }
+            SimRuntime::sleep(POLL).await;
         }
         Ok(())
     }
