@@ -82,6 +82,9 @@ pub(super) fn steps(mut dice: Dice, members: usize, from: Duration) -> (Vec<Step
     let mut rounds = Rounds { dice, order, has_pivot, kinds, now, steps, returns, is_cut };
     if is_cyclic {
         (0..count / CYCLE).for_each(|_| rounds.cycle(has_full_disks));
+        if has_full_disks {
+            rounds.fill_repaired_disk();
+        }
         return (rounds.steps, rounds.now);
     }
     for round in 0..count {
@@ -161,6 +164,16 @@ impl Rounds {
             self.start(available, is_slow);
             self.load(length.max(CYCLE_ROUND_MIN), has_full_disks);
         }
+    }
+
+    /// A repair leaves the old files on the disk of the member that the accidents have hit.
+    fn fill_repaired_disk(&mut self) {
+        let (all, length) = self.limit_availability(self.order.len());
+        self.start(all, false);
+        self.now += CYCLE_ROUND_MIN;
+        let fault = MachineFault::FillDisk { lasting: length };
+        self.add(Action::Machine(Who::Member(self.order[0]), fault));
+        self.load(length, false);
     }
 
     /// Stops or cuts off all but `count` members. Returns the members that are to run, and the length of the round.

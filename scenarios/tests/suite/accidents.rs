@@ -67,3 +67,36 @@ fn a_run_with_accidents_repeats_its_events() {
         assert_eq!(digest(), digest(), "seed {seed}");
     }
 }
+
+fn assert_passes(plan: &Plan, seed: u64) {
+    let judged = judge(plan, &simulate(plan, seed, &Options::default()));
+    assert_eq!(judged.verdict, Verdict::Pass, "seed {seed}: {:?}", judged.findings);
+}
+
+#[test]
+fn an_idle_member_without_a_leader_notices_a_second_cluster() {
+    let plan = plan(
+        "at 500ms kill 1 3\nat 1s partition {1 3} {2}\nat 1s detach-volume 1 3 as lost\n\
+         at 1s restart all\nat 3s heal",
+    );
+    (0..4).for_each(|seed| assert_passes(&plan, seed));
+}
+
+#[test]
+fn a_blank_founder_learns_that_a_repair_has_replaced_it() {
+    let plan = plan(
+        "self-repair yes\nat 100ms detach-volume 2 as first\nat 100ms restart 2\n\
+         at 2s partition {2 3} {1}\nat 2s detach-volume 2 3 as second\nat 2s restart all\n\
+         at 3150ms heal\nat 3150ms partition {1 2} {3}",
+    );
+    (0..4).for_each(|seed| assert_passes(&plan, seed));
+}
+
+/// The plans have rival leaders of one term, a snapshot with an earlier compaction, logs that do not overlap, and two
+/// alarms for members that turn out to be right.
+#[test]
+fn plans_that_have_found_bugs_pass() {
+    for seed in [10_202, 10_211, 10_634, 10_837, 100_545] {
+        assert_passes(&swarm::accident_plan(seed), seed);
+    }
+}

@@ -77,8 +77,8 @@ impl Location {
             .filter_map(|(name, bytes)| Some((Backup::parse(&name)?, bytes)))
             .filter(|(backup, _)| match &self.label {
                 Some(label) => *label == backup.label,
-                // macOS and rsync leave hidden files with similar names.
-                None => !backup.label.starts_with('.'),
+                // macOS keeps the attributes of a file under such a name.
+                None => !backup.label.starts_with("._"),
             })
             .collect())
     }

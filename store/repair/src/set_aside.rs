@@ -20,6 +20,8 @@ const REPAIRS_MAX: u32 = 3;
 /// The repair's number follows. The start of a name stays, because it selects `--wal-dir`.
 const DAMAGED: &str = ".damaged-";
 const DIVERGED: &str = ".diverged-";
+/// Keeps the bytes of a torn tail until the next one, because a lone member has no other copy of its last writes.
+pub(crate) const BROKEN_TAIL: &str = "wal-torn-tail.broken";
 
 pub(crate) fn is_data(name: &str) -> bool {
     wal::is_segment(name) || storage::owns(name)
@@ -49,7 +51,9 @@ pub(crate) fn clear(disk: &dyn Disk, ids: (u64, u64)) -> io::Result<()> {
     let numbers = names.iter().filter_map(|name| number_of(name, suffix));
     let number = numbers.max().unwrap_or(0).saturating_add(1);
     for name in &names {
-        if (is_copy && is_data(name)) || name == wal::TORN_TAIL {
+        if name == wal::TORN_TAIL {
+            disk.rename(name, BROKEN_TAIL)?;
+        } else if is_copy && is_data(name) {
             disk.remove(name)?
         } else if is_data(name) {
             let file = format!("{name}{suffix}{number}");

@@ -75,6 +75,8 @@ pub(super) struct Ledger {
     leaders: BTreeMap<u64, usize>,
     /// Whether two members have led one term. Their logs are two histories, even if they have equal entries so far.
     pub(super) has_rival_leaders: bool,
+    /// Whether a member has received the state of another one.
+    pub(super) has_copies: bool,
     /// The members whose last start found no vote for any member, as after a repair.
     abstaining: BTreeSet<usize>,
     /// The members that have served with a foreign volume.
@@ -101,6 +103,7 @@ impl Ledger {
             roles: BTreeMap::new(),
             leaders: BTreeMap::new(),
             has_rival_leaders: false,
+            has_copies: false,
             abstaining: BTreeSet::new(),
             impostors: BTreeSet::new(),
             overwritten: Vec::new(),
@@ -115,6 +118,9 @@ impl Ledger {
             self.learn(&record);
         }
         let now = self.members.world.true_time();
+        for (_, roles) in self.roles.iter_mut().filter(|(it, _)| !self.members.is_up(**it)) {
+            roles.extend(roles.last().filter(|(_, leads)| *leads).map(|_| (now, false)));
+        }
         self.note_blindness(now);
         self.note_conflicts(now);
         self.note_removed_files();
@@ -267,6 +273,7 @@ impl Ledger {
                 self.note_replacement(member, time, state);
             }
             self.note_wrong_values(member, time);
+            self.has_copies |= !is_own;
             if is_repair {
                 self.volumes.repair(member, index);
                 let damaged_at = &mut self.volumes.of_mut(member).damaged_at;
@@ -297,7 +304,7 @@ impl Ledger {
 
     fn stop(&self, member: usize, time: Duration, reason: &str) {
         let is_disputed = self.histories.split.is_some() || !self.changed_values.is_empty();
-        if is_disputed || !self.is_intact(member) {
+        if (is_disputed || !self.is_intact(member)) && !reason.contains("panicked") {
             self.members.allowed_stops.lock().add(member, time, Some(time));
         }
         let spare = self.set_aside(member).into_iter().find(|name| name.contains(DAMAGED));

@@ -66,7 +66,7 @@ impl Accidents {
             }
             let missing: Vec<_> = due.difference(&serving).collect();
             let is_late = !missing.is_empty() && now >= asked_from + limit;
-            if is_late && !self.waits_for_operator().await {
+            if is_late && !self.waits_for_operator(plan).await {
                 let message = format!(
                     "the members {missing:?} do not serve, although a quorum has been intact and \
                      connected for {}",
@@ -88,10 +88,19 @@ impl Accidents {
         }
     }
 
-    /// Too few independent copies may be left to tell a changed value from the true one. An alarm must then say so.
-    async fn waits_for_operator(&self) -> bool {
+    /// A changed value is left to the operator if no repair may replace it, or if the members cannot tell it from the
+    /// true one. An alarm must then say so.
+    async fn waits_for_operator(&self, plan: &Plan) -> bool {
         let has_wrong_values = self.members.all().any(|it| !self.ledger.lock().has_true_values(it));
-        has_wrong_values && self.is_alarm_shown().await
+        let is_undecidable = {
+            let ledger = self.ledger.lock();
+            // A member that lags may need a snapshot, and is no second opinion afterwards.
+            let applied = BTreeSet::from_iter(ledger.volumes.all().map(|(_, it)| it.applied));
+            ledger.has_copies || applied.len() > 1
+        };
+        // etcd's checks blame the whole cluster while they see no majority, which prevents repairs.
+        let may_repair = plan.cluster.self_repair && plan.cluster.corruption_checks.is_zero();
+        has_wrong_values && (is_undecidable || !may_repair) && self.is_alarm_shown().await
     }
 
     /// With one history and an intact quorum, all members with true values must serve, or without self-repair the

@@ -9,6 +9,8 @@
 //! This is the rule of TigerBeetle's fault atlas, adapted to a log that is not repaired from other members.
 
 use super::fault_log::Place;
+use detcd_node::wal;
+
 use crate::dice::Dice;
 use crate::run::checks::allowed_stops::FOREVER;
 use crate::run::cluster::members::Members;
@@ -38,11 +40,12 @@ pub(crate) fn damage(
     };
     let mut names = disk.durable_names();
     names.sort();
-    let newest = names.iter().rposition(|name| name.starts_with(LOG));
+    let newest = names.iter().rposition(|name| wal::is_segment(name));
     let meant = names
         .iter()
         .enumerate()
-        .filter(|(at, name)| name.starts_with(files) && Some(*at) != newest && length(name) > 0);
+        .filter(|(_, name)| name.starts_with(files) && !name.starts_with(wal::TORN_TAIL))
+        .filter(|(at, name)| Some(*at) != newest && length(name) > 0);
     let meant: Vec<&String> = meant.map(|(_, name)| name).collect();
     if meant.is_empty() {
         members.steps.skip_current(format!(

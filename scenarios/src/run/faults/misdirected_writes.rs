@@ -137,8 +137,9 @@ fn forbidden_starts(
 /// each file records where its predecessor ends. Only files with durable names count, because others may not exist
 /// after a power loss.
 fn judge(astray: &[Astray], durable_names: &[String]) -> LogState {
-    // A rejoin sets the old log aside.
-    let is_log = |name: &str| name.starts_with(LOG) && !name.contains(".damaged-");
+    // Files that were set aside, and torn tails, end otherwise.
+    let is_log =
+        |name: &str| name.starts_with(LOG) && name.trim_end_matches(".tmp").ends_with(".log");
     let is_proven = |stray: &Astray, file: &str| {
         let is_later = |name: &&String| is_log(name) && name.as_str() > file;
         let is_whole = |name: &&String| !name.ends_with(".tmp");

@@ -187,3 +187,26 @@ fn max_learners_limits_the_learners() {
         },
     );
 }
+
+/// As in etcd's `TestReproduce20340`, the others do not stay long enough to answer the member's regular question.
+#[test]
+fn one_refused_call_stops_a_removed_member() {
+    for seed in 0..6 {
+        run_client(seed, ClusterConfig::default(), async |cluster, client| {
+            SimRuntime::sleep(Duration::from_secs(10)).await;
+            let leader = cluster.leader().expect("somebody leads by now");
+            let gone = leader % 3 + 1;
+            cluster.isolate(gone);
+            SimRuntime::sleep(Duration::from_secs(1)).await;
+            assert_eq!(
+                remove(&client, leader, cluster.id(gone).expect("it has run")).await,
+                Ok(())
+            );
+            cluster.heal_all();
+            SimRuntime::sleep(Duration::from_millis(400)).await;
+            cluster.members().filter(|it| *it != gone).for_each(|it| cluster.kill(it));
+            SimRuntime::sleep(Duration::from_secs(3)).await;
+            assert!(cluster.observed().status(gone).is_removed());
+        });
+    }
+}

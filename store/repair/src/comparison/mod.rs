@@ -213,7 +213,8 @@ impl<R: Runtime> Comparison<R> {
 
     fn decide(&self, survey: &Survey) -> Verdict {
         let replica = &self.member.replica;
-        let history = replica.state().cluster_history();
+        let (history, has_leader) =
+            (replica.state().cluster_history(), replica.present_leader().is_some());
         // No survey asks a former peer, so only the operator can end a dispute with it.
         let is_former_peer = |id: &u64, dispute: &mut Dispute| {
             dispute.conflict == Conflict::History
@@ -223,7 +224,8 @@ impl<R: Runtime> Comparison<R> {
         };
         replica.evidence().change(|findings: &mut Findings| {
             let is_current = survey.is_checked && survey.checks_wanted == findings.checks_wanted;
-            let own = verdict::Own { is_voter: survey.is_voter, is_checked: is_current };
+            let own =
+                verdict::Own { is_voter: survey.is_voter, has_leader, is_checked: is_current };
             let mut former: BTreeMap<_, _> =
                 findings.disputes.extract_if(.., is_former_peer).collect();
             let mut verdict = verdict::decide(own, &survey.opinions, findings);
@@ -248,6 +250,10 @@ impl<R: Runtime> Comparison<R> {
             let known = members.iter().find(|it| it.id == *id && !it.name.is_empty());
             let name = known.map_or_else(|| format!("member {id:x}"), |it| it.name.clone());
             match (dispute.conflict, entries.get(id)) {
+                (Conflict::History, _) if members.len() == 1 => format!(
+                    "{name} has another history, which this member has left; start it with an empty \
+                     data directory to rejoin, or once with --force-new-cluster to stay alone"
+                ),
                 (Conflict::History | Conflict::Lineage, _) => format!("{name} has another history"),
                 (Conflict::Rows, _) => format!("{name} has other values at the same revisions"),
                 (_, Some(index)) => format!("{name} has other data from entry {index} on"),

@@ -23,11 +23,10 @@ use openraft_rt::Instant;
 use tonic::Code;
 
 use super::{Comparison, Parts};
+use crate::set_aside::BROKEN_TAIL;
 
 /// In election timeouts.
 const ADVICE_AFTER: u32 = 5;
-/// Nobody can rule out the loss of a lone member's last writes, so their remains stay until the next torn tail.
-const SETTLED: &str = "wal-torn-tail.broken";
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Floor {
@@ -54,9 +53,11 @@ impl<R: Runtime> Comparison<R> {
         }
         replica.set_log_floor(None);
         let disk = Arc::clone(disk);
-        let settle = move || disk.rename(TORN_TAIL, SETTLED).and_then(|()| disk.sync_dir());
+        let settle = move || disk.rename(TORN_TAIL, BROKEN_TAIL).and_then(|()| disk.sync_dir());
         match R::blocking(settle).await {
-            Ok(()) => tracing::info!(file = SETTLED, "no other member misses the log's torn tail"),
+            Ok(()) => {
+                tracing::info!(file = BROKEN_TAIL, "no other member misses the log's torn tail")
+            }
             Err(error) => tracing::warn!(%error, "cannot rename the file {TORN_TAIL}"),
         }
     }

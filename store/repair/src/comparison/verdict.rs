@@ -44,6 +44,8 @@ impl Opinion {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Own {
     pub(super) is_voter: bool,
+    /// A leader shows that the lineage has a majority, even if some of its members cannot say so.
+    pub(super) has_leader: bool,
     /// Whether the fingerprint is newer than all evidence.
     pub(super) is_checked: bool,
 }
@@ -75,12 +77,12 @@ pub(super) fn decide(own: Own, others: &[Opinion], findings: &mut Findings) -> V
     let followers = voters().filter(|it| it.shares_history() && !has(findings, it.id)).count();
     let has_other_leader =
         others.iter().any(|it| it.relation == Relation::OtherHistory { leads: true });
-    if is_majority(followers + usize::from(own.is_voter)) {
-        findings.disputes.retain(|_, it| match it.conflict {
-            Conflict::History => has_other_leader,
-            conflict => conflict != Conflict::Lineage,
-        });
-    }
+    let has_majority = is_majority(followers + usize::from(own.is_voter));
+    findings.disputes.retain(|_, it| match it.conflict {
+        Conflict::History => !has_majority || has_other_leader,
+        Conflict::Lineage => !has_majority && !own.has_leader,
+        _ => true,
+    });
     let is_witness = own.is_voter && !findings.is_copy;
     let is_confirmed =
         own.is_checked && is_majority(witnesses(Relation::Same) + usize::from(is_witness));
@@ -131,7 +133,7 @@ mod tests {
 
     use super::*;
 
-    const OWN: Own = Own { is_voter: true, is_checked: true };
+    const OWN: Own = Own { is_voter: true, has_leader: false, is_checked: true };
     const OTHER: Relation = OtherState(7);
 
     fn voters(relations: &[Relation]) -> Vec<Opinion> {
@@ -212,6 +214,8 @@ mod tests {
         let surveys = [[Abandoned; 2], [Silent; 2], [Undecided, Abandoned], [Silent; 2]];
         let surveys = surveys.map(|it| voters(&it));
         assert_eq!(outcomes(&surveys), ["fenced", "fenced", "serves", "serves"]);
+        let (own, others) = (Own { has_leader: true, ..OWN }, voters(&[Unable, Abandoned]));
+        assert!(!decide(own, &others, &mut Findings::default()).is_fenced);
     }
 
     #[test]

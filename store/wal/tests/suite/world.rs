@@ -85,7 +85,10 @@ pub(crate) async fn read_all(log: &TestLog) -> Vec<Entry> {
 }
 
 pub(crate) fn segments(disk: &TestDisk) -> Vec<String> {
-    disk.names().into_iter().filter(|name| name.starts_with("wal-")).collect()
+    disk.names()
+        .into_iter()
+        .filter(|name| name.starts_with("wal-") && name != detcd_wal::TORN_TAIL)
+        .collect()
 }
 
 #[derive(Debug, Clone, Copy)]

@@ -10,7 +10,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use detcd_api::etcdserverpb::{LeaseGrantRequest, LeaseLeasesRequest, PutRequest};
+use detcd_api::etcdserverpb::{LeaseGrantRequest, LeaseLeasesRequest, PutRequest, StatusRequest};
 use detcd_machine::LiveKey;
 use detcd_node::config::ClusterState;
 use openraft_rt::AsyncRuntime;
@@ -128,8 +128,9 @@ impl CarelessOperator {
         let saved = self.save(source).await?;
         let mut snapshots = vec![saved.clone(); waiting.len()];
         let is_mixed = waiting.len() > 2 && self.dice.percent(40) && self.grant_lease(source).await;
-        if is_mixed {
-            snapshots[self.dice.index(waiting.len())] = self.save(source).await?;
+        let odd = is_mixed.then(|| *self.dice.pick(&waiting));
+        if let Some(odd) = odd {
+            snapshots[odd - 1] = self.save(source).await?;
         }
         self.write_some(&[source], "old cluster").await;
         while !waiting.is_empty() {
@@ -144,11 +145,10 @@ impl CarelessOperator {
             self.interrupt_start(member).await;
             self.pause().await;
         }
+        if let Some(odd) = odd {
+            return self.only_odd_member_yields(odd).await;
+        }
         for member in self.members.all() {
-            if is_mixed {
-                self.serves_no_lease(member).await?;
-                continue;
-            }
             self.write(member, "new cluster").await?;
             self.has_only(member, &before, "new cluster")?;
             let (least, (compacted, revision)) = (old_revision + bump, self.revisions(member));
@@ -177,26 +177,35 @@ impl CarelessOperator {
         matches!(SimRuntime::timeout(limit, granting).await, Ok(Ok(_)))
     }
 
-    /// Waits until the member lists no lease [`LEASE`], or refuses to answer because the data differs.
-    async fn serves_no_lease(&self, member: usize) -> Checked {
-        let is_settled = async || {
-            let mut leases = self.client.api(member, ATTEMPT).await.ok()?.lease();
-            let listing = leases.lease_leases(LeaseLeasesRequest {});
-            Some(match SimRuntime::timeout(ATTEMPT + self.client.slack(), listing).await.ok()? {
-                Ok(listed) => listed.get_ref().leases.iter().all(|lease| lease.id != LEASE),
-                Err(status) => status.message().contains("is fenced"),
-            })
-        };
-        let deadline = self.members.world.true_time() + self.limit;
-        while is_settled().await != Some(true) {
-            require(self.members.world.true_time() < deadline, || {
-                format!("member {member} neither has the data of the majority, nor is fenced")
-            })?;
-            // A repair begins with a restart.
-            if !self.members.is_up(member) {
-                self.cluster().restart(member);
+    /// `odd` alone has the lease [`LEASE`]. It must lose it or be fenced, and no other member may be blamed.
+    async fn only_odd_member_yields(&self, odd: usize) -> Checked {
+        let is_right = async |member: usize| {
+            let client = self.client.api(member, ATTEMPT).await.ok()?;
+            let errors =
+                client.maintenance().status(StatusRequest {}).await.ok()?.into_inner().errors;
+            let alarm = format!("memberID:{} ", self.members.id(member)?);
+            if errors.iter().any(|it| it.contains("is fenced") || it.contains(&alarm)) {
+                return Some(member == odd);
             }
-            SimRuntime::sleep(POLL).await;
+            let listed = client.lease().lease_leases(LeaseLeasesRequest {}).await.ok()?;
+            Some(listed.get_ref().leases.iter().all(|lease| lease.id != LEASE))
+        };
+        let (deadline, patience) =
+            (self.members.world.true_time() + self.limit, ATTEMPT + self.client.slack());
+        for member in [odd].into_iter().chain(self.members.all()) {
+            while !matches!(SimRuntime::timeout(patience, is_right(member)).await, Ok(Some(true))) {
+                require(self.members.world.true_time() < deadline, || match member == odd {
+                    true => {
+                        format!("member {odd} keeps another snapshot's data, and is not fenced")
+                    }
+                    false => format!("member {member} has the right data, but does not serve it"),
+                })?;
+                // A repair begins with a restart.
+                if !self.members.is_up(odd) {
+                    self.cluster().restart(odd);
+                }
+                SimRuntime::sleep(POLL).await;
+            }
         }
         Ok(())
     }

@@ -210,7 +210,7 @@ impl Examiner {
         wait(REST_MILLIS).await;
         self.check_ends(log).await?;
         let (model, mut files) = (self.model(), self.bench.disk.names());
-        files.retain(|name| name != detcd_node::wal::TORN_TAIL);
+        files.retain(|name| name != wal::TORN_TAIL);
         let durable = log.durable();
         verify(durable == model.last().map(|it| it.index), || {
             format!("an idle log is durable up to {durable:?} of {:?}", model.last())
