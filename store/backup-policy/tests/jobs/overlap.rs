@@ -285,14 +285,16 @@ fn a_damaged_file_does_not_expire_the_last_good_backup() {
         lab.start(0, false);
         R::sleep(5 * SECOND).await;
         let good = lab.place.backups().remove(0);
-        let junk = Backup { time: good.time + SECOND, ..good.clone() };
+        R::sleep(250 * SECOND).await;
+        let junk = Backup { time: good.time + 250 * SECOND, ..good.clone() };
         lab.place.files().snapshots.insert(junk, Vec::new());
-        lab.job.every = Some(1_000_000_000 * SECOND);
+        lab.job.every = Some(100 * SECOND);
         lab.job.retention.keep = NonZeroUsize::new(1);
         lab.start(0, true);
-        while lab.place.backups().contains(&good) {
-            R::sleep(SECOND / 100).await;
+        for _ in 0..1_200 {
+            R::sleep(SECOND / 10).await;
+            assert!(lab.place.files().snapshots.values().any(|content| !content.is_empty()));
         }
-        assert!(lab.place.files().snapshots.values().any(|content| !content.is_empty()));
+        assert!(!lab.place.backups().contains(&good));
     });
 }
