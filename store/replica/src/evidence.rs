@@ -20,7 +20,7 @@ const HISTORY: &str = "-history";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Conflict {
-    /// It belongs to another cluster, although an operator has restored or forced this member's.
+    /// It belongs to another cluster, and this member's cluster was restored or forced.
     Lineage,
     /// Its snapshot has other rows at revisions that this member has.
     Rows,
@@ -44,7 +44,7 @@ pub struct Findings {
     pub disputes: BTreeMap<u64, Dispute>,
     /// Whether the state came in a snapshot, and no check has confirmed it since.
     pub is_copy: bool,
-    /// Whether a CORRUPT alarm for this member may stem from a conflict, and must end with it.
+    /// Whether this member has recently seen other data. If so, it clears its own CORRUPT alarm once it is not fenced.
     pub has_recent_conflict: bool,
     /// How many checks were asked for. Equal fingerprints prove nothing until a check has begun after the last request.
     pub checks_wanted: u64,

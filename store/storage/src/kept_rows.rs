@@ -63,8 +63,8 @@ impl KeptRows {
         Ok(Self { base, last: last.unwrap_or(base), crc: hasher.crc, revisions })
     }
 
-    /// Removes the receiver's other rows from `from` on, and returns the newest of them. If the rows differ, calls
-    /// `differ` and fails. Blocks the thread.
+    /// Removes the rows that the sender has not listed, starting at `from`. Returns the newest removed revision.
+    /// If a listed row is missing or differs, calls `differ` and fails. Blocks the thread.
     pub(super) fn apply(
         &self,
         history: &mut History,

@@ -22,7 +22,7 @@ struct Reusable {
     /// Whether the member's own rows have differed from those of a sender.
     is_state_unfit: bool,
     mismatch: Option<Mismatch>,
-    /// The newest row that a sender has lacked, since a transfer last began with the member's own rows.
+    /// The newest row that was removed because a sender did not list it. It lasts while a transfer is resumed.
     dropped: Option<Revision>,
 }
 

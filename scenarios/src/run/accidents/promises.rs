@@ -30,7 +30,7 @@ struct Answer<'h> {
     first: State,
     last: State,
     is_linearizable: bool,
-    /// False if a changed value may have caused the answer, or a leader with another history.
+    /// False if the answer may depend on a changed value, or may come from a leader with another history.
     is_genuine: bool,
 }
 

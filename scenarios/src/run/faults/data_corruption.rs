@@ -8,9 +8,9 @@
 //! member notices. It damages only as many members as the cluster can lose, so a quorum keeps all acknowledged data.
 //! This is the rule of TigerBeetle's fault atlas, adapted to a log that is not repaired from other members.
 
-use super::fault_log::Place;
 use detcd_node::wal;
 
+use super::fault_log::Place;
 use crate::dice::Dice;
 use crate::run::checks::allowed_stops::FOREVER;
 use crate::run::cluster::members::Members;

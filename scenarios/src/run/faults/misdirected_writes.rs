@@ -137,7 +137,7 @@ fn forbidden_starts(
 /// each file records where its predecessor ends. Only files with durable names count, because others may not exist
 /// after a power loss.
 fn judge(astray: &[Astray], durable_names: &[String]) -> LogState {
-    // Files that were set aside, and torn tails, end otherwise.
+    // Set-aside files and `wal-torn-tail` also begin with `wal-`, but are not part of the log.
     let is_log =
         |name: &str| name.starts_with(LOG) && name.trim_end_matches(".tmp").ends_with(".log");
     let is_proven = |stray: &Astray, file: &str| {

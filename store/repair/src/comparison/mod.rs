@@ -215,7 +215,7 @@ impl<R: Runtime> Comparison<R> {
         let replica = &self.member.replica;
         let (history, has_leader) =
             (replica.state().cluster_history(), replica.present_leader().is_some());
-        // No survey asks a former peer, so only the operator can end a dispute with it.
+        // A former peer is not in the member list, so no survey can settle a dispute with it. The operator must.
         let is_former_peer = |id: &u64, dispute: &mut Dispute| {
             dispute.conflict == Conflict::History
                 && !survey.opinions.iter().any(|it| it.id == *id)

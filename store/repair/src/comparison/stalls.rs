@@ -1,4 +1,4 @@
-//! Finds the members that fingerprints will never compare with this one.
+//! Decides when to compare logs because two members have no fingerprint of the same entry.
 //!
 //! Two members need fingerprints of the same entry. They usually have one a moment later. But members with different
 //! histories may refuse each other's entries for good, and only their logs then show why.

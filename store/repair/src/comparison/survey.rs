@@ -169,7 +169,7 @@ impl<R: Runtime> Comparison<R> {
         survey
     }
 
-    /// A founder that has applied nothing knows only the leader that calls it, and a repair may have replaced it too.
+    /// A founder that has applied nothing has no member list. It asks the leader, to learn whether it was replaced.
     fn known_members(&self) -> Vec<Member> {
         let mut members = self.member.replica.members();
         if members.is_empty() {
@@ -252,7 +252,7 @@ fn relation(own: &Own, (id, reply): (u64, &peer::ReportReply), generation: u64) 
     }
     let leads = reply.is_leader && reply.term >= own.term;
     let lineage = Lineage::parse(&reply.lineage);
-    // The member may also be a newcomer that still applies the entries from before the forced recovery.
+    // This is no conflict, because a new member has the older lineage until it has applied the forced recovery.
     if own.lineage.is_related(&lineage) && own.lineage.was_forced_since(&lineage) {
         return Relation::Silent;
     }

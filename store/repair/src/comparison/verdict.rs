@@ -53,7 +53,7 @@ pub(super) struct Own {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Verdict {
     pub(super) is_fenced: bool,
-    /// Whether a member has another state, whoever is right.
+    /// Whether any member's state differs from this member's, even if a majority confirms this member.
     pub(super) has_conflict: bool,
     /// Whether the member must also leave Raft.
     pub(super) is_excluded: bool,
