@@ -1,8 +1,10 @@
 //! Loads the certificates that the flags name.
 
 use std::io;
+use std::sync::Once;
 
 use detcd_client::tls::{self, Trust};
+use detcd_tls::x509::PrivateKey;
 use detcd_tls::{PairError, certified_key};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -53,7 +55,15 @@ pub(crate) fn config(files: &Files<'_>, trust_all: bool) -> Result<ClientConfig>
 }
 
 fn key_pair(cert: &str, key: &str) -> Result<CertifiedKey> {
-    certified_key(certificates(cert)?, &private_key(key)?).map_err(|error| {
+    // A backup job loads its files again for each connection.
+    static WARNED: Once = Once::new();
+    let (chain, private) = (certificates(cert)?, private_key(key)?);
+    if let Some(warning) =
+        PrivateKey::parse(private.secret_der()).and_then(|it| it.timing_warning())
+    {
+        WARNED.call_once(|| notice!("Warning: {key}: {warning}"));
+    }
+    certified_key(chain, &private).map_err(|error| {
         Failure::arguments(match error {
             PairError::Key => format!("{key}: {error}"),
             PairError::Certificate(_) => format!("{cert}: {error}"),

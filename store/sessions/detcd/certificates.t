@@ -32,6 +32,12 @@ The tool refuses a server whose certificate is for another address.
   not valid for name
   [1]
 
+The tool warns of a short RSA key.
+
+  $ (new_key=(-newkey rsa:1024 -nodes) && certificate ca short)
+  $ etcdctl --endpoints https://127.0.0.1:2379 --cacert ca.crt --cert short.crt --key short.key get none
+  Warning: short.key: the RSA key has only 1024 bits, *RUSTSEC-2023-0071* (glob)
+
 No request fails while the server's certificate and key are replaced, even while the certificate file is empty or does
 not match the key.
 Each request has its own handshake.

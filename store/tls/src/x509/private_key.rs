@@ -85,14 +85,20 @@ impl PrivateKey {
 
     /// Logs a warning if the `rsa` crate handles this key. `origin` tells the operator which key it is.
     pub fn warn_if_timing_leaks(&self, origin: &str) {
-        if let Secret::ShortRsa(key) = &self.secret {
-            tracing::warn!(
-                "{origin}: the RSA key has only {} bits, so the `rsa` crate signs with it, whose timing can reveal \
-                 the key (RUSTSEC-2023-0071); use RSA with at least {} bits, ECDSA or Ed25519",
-                key.n().bits(),
-                USUAL_RSA_BITS.start()
-            );
+        if let Some(warning) = self.timing_warning() {
+            tracing::warn!("{origin}: {warning}");
         }
+    }
+
+    /// The text of that warning, for programs without a log.
+    pub fn timing_warning(&self) -> Option<String> {
+        let Secret::ShortRsa(key) = &self.secret else { return None };
+        Some(format!(
+            "the RSA key has only {} bits, so the `rsa` crate signs with it, whose timing can reveal \
+             the key (RUSTSEC-2023-0071); use RSA with at least {} bits, ECDSA or Ed25519",
+            key.n().bits(),
+            USUAL_RSA_BITS.start()
+        ))
     }
 
     /// Returns `None` if the scheme does not fit the key. An ECDSA key signs only with the hash of its curve.
