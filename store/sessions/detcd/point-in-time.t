@@ -144,7 +144,7 @@ A damaged or missing file is never skipped.
 Retention removes the changes with their snapshot.
 
   $ restore --at 102 >/dev/null && serve_copy && ls -d backups/* >old
-  $ is_gone() { ! ls -d backups/* | grep -Ff old; }
+  $ is_gone() { ! printf '%s\n' backups/* | grep -Ff old; }
   $ job --every 1s --keep 1 && eventually is_gone && stop job
 
 An undo points out a key that may be a lock.
