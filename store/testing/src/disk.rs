@@ -178,7 +178,6 @@ impl TestDisk {
     }
 
     /// From now on, all files together may grow by this many bytes. `None` removes the limit.
-    #[allow(dead_code, reason = "the log's tests do not use it")]
     pub fn leave_room(&self, bytes: Option<usize>) {
         let mut state = self.state();
         state.capacity = bytes.map(|bytes| bytes + state.used());

@@ -1,7 +1,6 @@
 //! Recovers a log. All files are read and checked first; only then is the tail repaired.
 
 use std::collections::BTreeMap;
-use std::io::ErrorKind::{QuotaExceeded, StorageFull};
 use std::sync::Arc;
 
 use detcd_runtime::Disk;
@@ -100,11 +99,10 @@ pub(super) fn recover(
 
 fn save_torn_tail(disk: &dyn Disk, bytes: &[u8]) -> Result<(), Error> {
     let file = disk.open(TORN_TAIL, true).map_err(failed("create", TORN_TAIL))?;
-    match file.len().and_then(|end| file.write_at(end, bytes)).and_then(|()| file.sync()) {
-        // A member must restart after a power loss even on a full disk.
-        Err(error) if matches!(error.kind(), StorageFull | QuotaExceeded) => {}
-        written => written.map_err(failed("write", TORN_TAIL))?,
-    }
+    let end = file.len().map_err(failed("read the length of", TORN_TAIL))?;
+    let written = file.write_at(end, bytes).and_then(|()| file.sync());
+    // The next start writes the tail again.
+    written.inspect_err(|_| _ = file.set_len(end)).map_err(failed("write", TORN_TAIL))?;
     disk.sync_dir().map_err(failed("sync the directory of", TORN_TAIL))
 }
 

@@ -94,6 +94,21 @@ async fn every_prefix_of_a_log_is_recovered_or_refused() {
 }
 
 #[tokio::test]
+async fn a_torn_tail_stays_in_the_log_until_there_is_room_for_its_copy() {
+    let (mut torn, _) = sample().await;
+    let (name, bytes) = torn.last_mut().unwrap();
+    bytes.truncate(frames(bytes).last().unwrap().end - 10);
+    let (name, bytes) = (name.clone(), bytes.clone());
+    let disk = disk_of(&torn);
+    disk.leave_room(Some(0));
+    assert!(open(&disk).await.is_err());
+    assert_eq!(disk.bytes(&name), bytes);
+    disk.leave_room(None);
+    open(&disk).await.unwrap().0.stop().await;
+    assert!(!disk.bytes(TORN_TAIL).is_empty());
+}
+
+#[tokio::test]
 async fn every_flipped_bit_is_refused_or_leaves_the_member_in_doubt() {
     let (files, states) = sample().await;
     for which in 0..files.len() {
