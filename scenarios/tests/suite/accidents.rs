@@ -92,6 +92,22 @@ fn a_blank_founder_learns_that_a_repair_has_replaced_it() {
     (0..4).for_each(|seed| assert_passes(&plan, seed));
 }
 
+/// The first line of each script says what happens in it.
+#[test]
+fn scripts_that_have_found_bugs_pass() {
+    for (script, seed) in [
+        (include_str!("accidents/forgotten-dispute.txt"), 600_827),
+        (include_str!("accidents/stuck-ahead.txt"), 702_070),
+        (include_str!("accidents/repaired-leader.txt"), 706_406),
+        (include_str!("accidents/disputed-snapshot.txt"), 731_919),
+        (include_str!("accidents/disputed-rows.txt"), 736_255),
+        (include_str!("accidents/failover-in-doubt.txt"), 736_635),
+        (include_str!("accidents/leader-without-quorum.txt"), 737_774),
+    ] {
+        assert_passes(&parse("test", script).unwrap(), seed);
+    }
+}
+
 /// The plans have rival leaders of one term, a snapshot with an earlier compaction, logs that do not overlap, and two
 /// alarms for members that turn out to be right.
 #[test]

@@ -40,6 +40,7 @@ mod revocable;
 mod revoke_watchers;
 mod runtime;
 mod send_snapshot;
+mod slot;
 mod snapshot_transfers;
 mod stored_vote;
 mod stream_pool;

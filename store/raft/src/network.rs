@@ -204,6 +204,9 @@ impl<R: Runtime> Link<R> {
         kind: VoteKind,
         request: &VoteRequest<C<R>>,
     ) -> Result<VoteResponse<C<R>>, RPCError<C<R>>> {
+        if self.peers.withholds_vote_requests() {
+            return Err(unreachable::<R>("this member may not campaign").into());
+        }
         if kind == VoteKind::PreVote && self.pending_votes.is_awaited(self.target) {
             return Err(unreachable::<R>("an earlier vote request is still pending").into());
         }

@@ -18,7 +18,6 @@ use detcd_telemetry::throttle::KeyedThrottle;
 use detcd_tls::Dialer;
 use detcd_transport::{self as transport, Channel, KeepAlive};
 use openraft_rt::AsyncRuntime;
-use tokio::sync::Mutex as AsyncMutex;
 use tonic::{Code, Status};
 
 use super::generations::{CallGenerations, LoggedGenerations};
@@ -26,6 +25,7 @@ use super::log_store::LogStore;
 use super::metered::Metered;
 use super::peer_meter::PeerMeters;
 use super::plausibility::Flaw;
+use super::slot::Slot;
 use super::stream_pool::{AppendStream, Pool};
 use super::{MemberNode, caller};
 use crate::observer::Observer;
@@ -42,12 +42,6 @@ pub enum Purpose {
     Control,
     Forward,
     Snapshot,
-}
-
-type Slot = Arc<AsyncMutex<Option<Channel>>>;
-
-fn living(channel: &Option<Channel>) -> Option<Channel> {
-    channel.as_ref().filter(|channel| !channel.is_closed()).cloned()
 }
 
 /// The connections of one member to all others. Clones share them.
@@ -72,7 +66,7 @@ struct Inner {
     cluster_id: u64,
     timeout: Duration,
     keep_alive: KeepAlive,
-    slots: Mutex<BTreeMap<(u64, Purpose), Slot>>,
+    slots: Mutex<BTreeMap<(u64, Purpose), Arc<Slot>>>,
     /// Idle streams for append requests without entries.
     stream_pool: Pool<AppendStream>,
     /// The generations for which those streams were opened, unless they are 0.
@@ -84,6 +78,7 @@ struct Inner {
     meters: PeerMeters,
     removed: Stop,
     withholds_snapshots: AtomicBool,
+    withholds_vote_requests: AtomicBool,
 }
 
 impl<R: Runtime> Clone for Peers<R> {
@@ -115,6 +110,7 @@ impl<R: Runtime> Peers<R> {
                 meters: PeerMeters::default(),
                 removed: Stop::default(),
                 withholds_snapshots: AtomicBool::default(),
+                withholds_vote_requests: AtomicBool::default(),
             }),
             local: None,
             logged: LoggedGenerations::default(),
@@ -165,6 +161,15 @@ impl<R: Runtime> Peers<R> {
 
     pub(super) fn withholds_snapshots(&self) -> bool {
         self.inner.withholds_snapshots.load(Ordering::Relaxed)
+    }
+
+    /// Keeps the member from winning an election, whatever has started it.
+    pub fn withhold_vote_requests(&self, withholds: bool) {
+        self.inner.withholds_vote_requests.store(withholds, Ordering::Relaxed);
+    }
+
+    pub(super) fn withholds_vote_requests(&self) -> bool {
+        self.inner.withholds_vote_requests.load(Ordering::Relaxed)
     }
 
     pub(super) fn member_id(&self) -> u64 {
@@ -219,7 +224,7 @@ impl<R: Runtime> Peers<R> {
     pub fn is_connected(&self, id: u64) -> bool {
         let slots = self.inner.slots.lock().expect("no panic happens under the lock");
         let mut of_member = slots.iter().filter(|((member, _), _)| *member == id);
-        of_member.any(|(_, slot)| slot.try_lock().is_ok_and(|channel| living(&channel).is_some()))
+        of_member.any(|(_, slot)| slot.is_connected())
     }
 
     /// Updates the addresses, and gives up the connections to members that were removed or have new URLs. Open
@@ -267,20 +272,18 @@ impl<R: Runtime> Peers<R> {
             let mut slots = self.inner.slots.lock().expect("no panic happens under the lock");
             slots.entry((id, purpose)).or_default().clone()
         };
-        let mut guard = slot.lock_owned().await;
-        let channel = match living(&guard) {
-            Some(channel) => channel,
-            None => {
-                // Only one attempt runs at a time; other callers wait for it.
-                let (peers, node) = (self.clone(), self.current(id, node));
-                let attempt = async move {
-                    let channel = peers.connect(id, &node, None).await?;
-                    Ok::<_, io::Error>(guard.insert(channel).clone())
-                };
-                R::spawn(attempt).await.map_err(|error| io::Error::other(error.to_string()))??
-            }
+        let attempt = match slot.channel().await {
+            Ok(channel) => return Ok(channel),
+            Err(attempt) => attempt,
         };
-        Ok(channel)
+        // The attempt goes on if its caller gives up, because other callers wait for it.
+        let (peers, node) = (self.clone(), self.current(id, node));
+        let connecting = async move {
+            let channel = peers.connect(id, &node, None).await?;
+            attempt.succeed(channel.clone());
+            Ok(channel)
+        };
+        R::spawn(connecting).await.map_err(|error| io::Error::other(error.to_string()))?
     }
 
     /// Returns a client on a connection of its own. Each address must accept the connection within `accept_timeout`.
@@ -290,7 +293,17 @@ impl<R: Runtime> Peers<R> {
         node: &MemberNode,
         accept_timeout: Duration,
     ) -> io::Result<PeerClient<Channel>> {
-        Ok(self.client_on(id, self.connect(id, node, Some(accept_timeout)).await?))
+        Ok(self.client_on(id, self.new_channel(id, node, accept_timeout).await?))
+    }
+
+    /// The connection that [`Self::new_client`] uses.
+    pub async fn new_channel(
+        &self,
+        id: u64,
+        node: &MemberNode,
+        accept_timeout: Duration,
+    ) -> io::Result<Channel> {
+        self.connect(id, node, Some(accept_timeout)).await
     }
 
     fn client_on(&self, id: u64, channel: Channel) -> PeerClient<Channel> {

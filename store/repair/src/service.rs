@@ -1,5 +1,6 @@
 //! The gRPC services for repairs and comparisons, on the peer address.
 
+use std::io;
 use std::marker::PhantomData;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -13,8 +14,9 @@ use detcd_api::peer::report_reply::Phase;
 use detcd_config::Config;
 use detcd_membership::bootstrap::STARTING;
 use detcd_raft::peers::PEER_MESSAGE_BYTES_MAX;
+use detcd_replica::evidence;
 use detcd_replica::peer::Served;
-use detcd_runtime::Runtime;
+use detcd_runtime::{Disk, Runtime};
 use detcd_storage::Storage;
 use detcd_tls::Dialer;
 use detcd_transport::{Channel, Handler, MessageLimits, methods};
@@ -46,13 +48,15 @@ pub struct RepairService<R: Runtime> {
     waiting: Arc<OnceLock<(peer::ConditionReply, mpsc::Sender<Offer>)>>,
     comparison: Arc<OnceLock<Arc<Comparison<R>>>>,
     is_founding: Arc<AtomicBool>,
+    /// Whether the data directory had a dispute at the start.
+    was_disputed: Arc<AtomicBool>,
 }
 
 impl<R: Runtime> RepairService<R> {
     /// `ids` is `(cluster_id, member_id)`.
     pub fn new(ids: (u64, u64), member: Arc<OnceLock<Served<R>>>) -> Self {
-        let (storage, waiting, comparison, is_founding) = Default::default();
-        Self { ids, member, storage, waiting, comparison, is_founding }
+        let (storage, waiting, comparison, is_founding, was_disputed) = Default::default();
+        Self { ids, member, storage, waiting, comparison, is_founding, was_disputed }
     }
 
     /// Makes the member report that it has no data while `is_founding` is true and it has not started.
@@ -63,6 +67,13 @@ impl<R: Runtime> RepairService<R> {
 
     pub fn report_from(&self, comparison: Arc<Comparison<R>>) {
         self.comparison.get_or_init(|| comparison);
+    }
+
+    /// Reads whether the data in `disk` is disputed. If so, the member supplies no rows while it starts.
+    pub async fn load_disputes(&self, disk: Arc<dyn Disk>) -> io::Result<()> {
+        let names = R::blocking(move || disk.list()).await?;
+        self.was_disputed.store(evidence::has_disputes(&names), Ordering::Relaxed);
+        Ok(())
     }
 
     /// Lets `storage` fetch rows from the other members, and supply rows to them.
@@ -175,9 +186,13 @@ impl<R: Runtime> Repair for RepairService<R> {
     ) -> Result<Response<peer::RowsReply>, Status> {
         let request = request.into_inner();
         self.check_recipient((request.cluster_id, request.recipient))?;
+        let may_be_wrong = match self.member.get() {
+            Some(member) => member.replica.is_fenced() || is_in_doubt(&member.replica),
+            None => self.was_disputed.load(Ordering::Relaxed),
+        };
         match (self.storage.get(), self.member.get()) {
             (None, None) => Err(Status::unavailable(STARTING)),
-            (Some(storage), member) if member.is_none_or(|it| !is_in_doubt(&it.replica)) => {
+            (Some(storage), _) if !may_be_wrong => {
                 rows::supply(storage, request).await.map(Response::new)
             }
             _ => Err(Status::failed_precondition("the member supplies no rows")),

@@ -1,7 +1,7 @@
 //! Keeps the files that a repair has replaced. All functions block the thread.
 //!
-//! Damaged files have nothing that the cluster lacks, so they stay only while there is room. Diverged files are the last
-//! copy of their data, so only the operator removes them.
+//! Damaged files have nothing that the cluster lacks, so they stay only while there is room. Diverged files and torn
+//! tails may be the last copy of their data, so only the operator removes them.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -20,8 +20,7 @@ const REPAIRS_MAX: u32 = 3;
 /// The repair's number follows. The start of a name stays, because it selects `--wal-dir`.
 const DAMAGED: &str = ".damaged-";
 const DIVERGED: &str = ".diverged-";
-/// Keeps the bytes of a torn tail until the next one, because a lone member has no other copy of its last writes.
-pub(crate) const BROKEN_TAIL: &str = "wal-torn-tail.broken";
+const BROKEN_TAIL: &str = "wal-torn-tail.broken-";
 
 pub(crate) fn is_data(name: &str) -> bool {
     wal::is_segment(name) || storage::owns(name)
@@ -42,6 +41,15 @@ pub(crate) fn has_room_for_diverged(disk: &dyn Disk) -> io::Result<bool> {
     Ok(sets.len() < REPAIRS_MAX as usize)
 }
 
+/// Renames the file that keeps the member in doubt, and returns the new name.
+pub(crate) fn torn_tail(disk: &dyn Disk) -> io::Result<String> {
+    let names = disk.list()?;
+    let numbers = names.iter().filter_map(|it| it.strip_prefix(BROKEN_TAIL)?.parse::<u32>().ok());
+    let file = format!("{BROKEN_TAIL}{}", u64::from(numbers.max().unwrap_or(0)) + 1);
+    disk.rename(wal::TORN_TAIL, &file)?;
+    disk.sync_dir().map(|()| file)
+}
+
 /// Leaves the directory without a log and a database, and with the marks of a copy.
 pub(crate) fn clear(disk: &dyn Disk, ids: (u64, u64)) -> io::Result<()> {
     let is_copy = Marker::find(disk)?.is_some_and(|marker| marker.stage == Stage::Copying);
@@ -52,7 +60,7 @@ pub(crate) fn clear(disk: &dyn Disk, ids: (u64, u64)) -> io::Result<()> {
     let number = numbers.max().unwrap_or(0).saturating_add(1);
     for name in &names {
         if name == wal::TORN_TAIL {
-            disk.rename(name, BROKEN_TAIL)?;
+            torn_tail(disk)?;
         } else if is_copy && is_data(name) {
             disk.remove(name)?
         } else if is_data(name) {
@@ -116,6 +124,18 @@ mod tests {
             "unconfirmed-copy",
         ];
         assert_eq!(disk.list().unwrap(), kept);
+    }
+
+    #[test]
+    fn no_torn_tail_replaces_an_earlier_one() {
+        let disk = TestDisk::new();
+        disk.put(wal::TORN_TAIL, b"first");
+        torn_tail(&disk).unwrap();
+        disk.put(wal::TORN_TAIL, b"second");
+        clear(&disk, (1, 2)).unwrap();
+        trim(&disk, 0).unwrap();
+        assert_eq!(disk.bytes("wal-torn-tail.broken-1"), b"first");
+        assert_eq!(disk.bytes("wal-torn-tail.broken-2"), b"second");
     }
 
     #[test]

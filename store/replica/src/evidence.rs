@@ -11,10 +11,8 @@ use tokio::sync::Notify;
 
 const COPY: &str = "unconfirmed-copy";
 const RECENT_CONFLICT: &str = "recent-conflict";
-/// The other member's id and generation follow.
+/// The other member's id, its generation and the conflict's suffix follow.
 const DISPUTE: &str = "dispute-";
-/// Ends the name of a dispute over the history.
-const HISTORY: &str = "-history";
 
 /// How another member's data differs, from the weakest evidence to the strongest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,11 +28,32 @@ pub enum Conflict {
     History,
 }
 
+impl Conflict {
+    const ALL: [Self; 4] = [Self::Lineage, Self::Rows, Self::State, Self::History];
+
+    fn suffix(self) -> &'static str {
+        match self {
+            Self::Lineage => "-lineage",
+            Self::Rows => "-rows",
+            Self::State => "",
+            Self::History => "-history",
+        }
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Dispute {
     pub conflict: Conflict,
     /// The generation of the other member's data directory.
     pub generation: u64,
+}
+
+impl Dispute {
+    /// A dispute with the other member's present directory. A member that lags may not know that generation, so the
+    /// next report fills it in.
+    pub fn with_present_data(conflict: Conflict) -> Self {
+        Self { conflict, generation: u64::MAX }
+    }
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -65,25 +84,22 @@ impl Findings {
         self.checks_wanted += 1;
     }
 
-    /// A conflict of lineages or rows needs no file, because the next call or snapshot shows it again.
     fn file_names(&self) -> BTreeSet<String> {
-        let lasting = self.disputes.iter().filter(|(_, it)| it.conflict > Conflict::Rows);
-        let names = lasting.map(|(id, it)| {
-            let kind = if it.conflict == Conflict::History { HISTORY } else { "" };
-            format!("{DISPUTE}{id:x}-{}{kind}", it.generation)
-        });
+        let names = self
+            .disputes
+            .iter()
+            .map(|(id, it)| format!("{DISPUTE}{id:x}-{}{}", it.generation, it.conflict.suffix()));
         let flags = [(self.is_copy, COPY), (self.has_recent_conflict, RECENT_CONFLICT)];
         names.chain(flags.into_iter().filter(|it| it.0).map(|it| it.1.to_owned())).collect()
     }
 
     fn from_file_names(names: &[String]) -> Self {
         let dispute = |name: &String| {
-            let (name, conflict) = match name.strip_suffix(HISTORY) {
-                Some(name) => (name, Conflict::History),
-                None => (name.as_str(), Conflict::State),
-            };
-            let (id, generation) = name.strip_prefix(DISPUTE)?.split_once('-')?;
-            let dispute = Dispute { conflict, generation: generation.parse().ok()? };
+            let (id, rest) = name.strip_prefix(DISPUTE)?.split_once('-')?;
+            let dispute = Conflict::ALL.into_iter().find_map(|conflict| {
+                let generation = rest.strip_suffix(conflict.suffix())?.parse().ok()?;
+                Some(Dispute { conflict, generation })
+            })?;
             Some((u64::from_str_radix(id, 16).ok()?, dispute))
         };
         let is_copy = names.iter().any(|name| name == COPY);
@@ -180,18 +196,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn file_names_keep_all_findings_that_would_not_recur() {
+    fn file_names_keep_all_findings() {
         let mut findings = Findings { is_copy: true, ..Findings::default() };
-        for (member, conflict) in
-            [(1, Conflict::Rows), (2, Conflict::State), (0xab, Conflict::History)]
-        {
+        for (member, conflict) in [1, 2, 3, 0xab].into_iter().zip(Conflict::ALL) {
             findings.add(member, Dispute { conflict, generation: 12 });
         }
         let mut names: Vec<_> = findings.file_names().into_iter().collect();
-        assert_eq!(names, ["dispute-2-12", "dispute-ab-12-history", "unconfirmed-copy"]);
+        let disputes =
+            ["dispute-1-12-lineage", "dispute-2-12-rows", "dispute-3-12", "dispute-ab-12-history"];
+        assert_eq!(names, [&disputes[..], &["unconfirmed-copy"]].concat());
         names.extend(["dispute-", "dispute-ab-notes", "state.redb"].map(String::from));
         let found = Findings::from_file_names(&names);
-        findings.disputes.remove(&1);
         assert_eq!((found.disputes, found.is_copy), (findings.disputes, true));
         assert_eq!(Findings::from_file_names(&[]), Findings::default());
     }

@@ -121,5 +121,7 @@ impl<R: Runtime> Replica<R> {
         self.inner.fencing.is_excluded.store(!parts.exclusions.is_empty(), SeqCst);
         let may_campaign = parts.exclusions.is_empty() && parts.log_floor.is_none();
         self.inner.leadership.raft.runtime_config().elect(may_campaign);
+        // That setting stops only the election timer. A failover, for example, does not wait for it.
+        self.inner.peers.withhold_vote_requests(!may_campaign);
     }
 }

@@ -236,7 +236,7 @@ impl<R: Runtime> Storage<R> {
     }
 
     /// Whether the last snapshot failed because its sender has other rows, which no compaction up to `compacted`
-    /// explains. If so, the next snapshot is compared again. Otherwise it comes whole, and replaces the rows unseen.
+    /// explains. If so, the next snapshot is compared again. Otherwise it comes whole.
     pub fn take_contradiction(&self, compacted: i64) -> bool {
         self.shared.bases.take_contradiction(compacted)
     }

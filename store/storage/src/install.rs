@@ -11,7 +11,9 @@ use super::database::Database;
 use super::error::Error;
 use super::files::Claim;
 use super::history::Appender;
+use super::kept_rows;
 use super::last_applied::LastApplied;
+use super::pinned::ChunkSize;
 use super::receive::Reception;
 use super::shared::Shared;
 use super::view::View;
@@ -37,6 +39,8 @@ struct Received {
     root: Claim,
     view: View,
     appender: Appender,
+    /// Whether the transfer has verified the member's own rows.
+    keeps_state: bool,
 }
 
 impl<R: Runtime> SnapshotWriter<R> {
@@ -61,8 +65,10 @@ impl<R: Runtime> SnapshotWriter<R> {
         let (reception, format) = (self.take_reception()?, self.shared.state().status.format);
         let closing = R::Instant::now();
         let finishing = self.work(move |database| {
+            let keeps_state = reception.keeps_state();
             let (view, appender) = reception.finish(database)?;
-            Ok(Box::new(Received { root: database.draft(format, &view)?, view, appender }))
+            let root = database.draft(format, &view)?;
+            Ok(Box::new(Received { root, view, appender, keeps_state }))
         });
         let received = finishing.await?;
         self.shared.meter.received_syncs.observe(closing.elapsed().as_secs_f64());
@@ -84,10 +90,23 @@ impl<R: Runtime> SnapshotWriter<R> {
         self.revisions().map(|(_, revision)| revision)
     }
 
-    /// Whether the complete snapshot lacks a row of this member that none of the sender's compactions has reached.
-    pub fn lacks_own_rows(&self) -> bool {
-        let known = self.shared.bases.dropped().zip(self.compact_revision());
-        known.is_some_and(|(dropped, compacted)| dropped.main > compacted)
+    /// Whether the complete snapshot has changed a row of this member, or lacks one that none of the sender's
+    /// compactions has reached. The comparison ends at a block that cannot be read.
+    pub async fn contradicts_own_rows(&self) -> bool {
+        let (Progress::Complete(received), Some(compacted), Ok(database)) =
+            (&self.progress, self.compact_revision(), self.shared.database())
+        else {
+            return false;
+        };
+        if received.keeps_state {
+            return self.shared.bases.dropped().is_some_and(|dropped| dropped.main > compacted);
+        }
+        let (theirs, size) =
+            (Arc::clone(&received.view.history), ChunkSize::of(&self.shared.options.sizes));
+        let comparing = R::blocking(move || {
+            kept_rows::are_contradicted(&database.history(), &theirs, compacted, size)
+        });
+        comparing.await.unwrap_or(false)
     }
 
     /// The snapshot's oldest readable revision, under the same conditions as [`Self::revision`].
@@ -123,7 +142,7 @@ impl<R: Runtime> SnapshotWriter<R> {
         else {
             return Err(Error::Interrupted);
         };
-        let Received { root, view, appender } = *received;
+        let Received { root, view, appender, .. } = *received;
         let last_applied = view.last_applied.clone().ok_or(Error::Empty)?;
         // This lock blocks database commits. It moves into the blocking task, so it stays held even if the caller is
         // cancelled. If it were released early, a commit could go to the old database while that is being replaced.

@@ -4,6 +4,7 @@
 //! and a checksum of their content. The receiver verifies the checksum, and removes the rows that are not listed. So
 //! it ends with exactly the sender's rows, or refuses the snapshot.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use detcd_machine::{Revision, RowRef};
@@ -42,6 +43,40 @@ impl Hasher {
         row.encode(&mut self.buffer);
         self.crc = crc32c::crc32c_append(self.crc, &self.buffer);
     }
+}
+
+fn crc_of(revision: Revision, row: RowRef<'_>) -> u32 {
+    let mut hasher = Hasher::default();
+    hasher.add(revision, row);
+    hasher.crc
+}
+
+/// Whether a snapshot that did not build on the receiver's rows has changed one of them, or lacks one after the
+/// revision `compacted`. Blocks the thread.
+pub(super) fn are_contradicted(
+    own: &History,
+    received: &History,
+    compacted: i64,
+    size: ChunkSize,
+) -> Result<bool, Error> {
+    let mut next = Some(Revision::default());
+    while let Some(from) = next {
+        let (mut unmatched, mut differs) = (BTreeMap::new(), false);
+        next = own.chunk(from, size, |revision, row| {
+            unmatched.insert(revision, crc_of(revision, row));
+        })?;
+        received.rows(from, |revision, row| {
+            if unmatched.last_key_value().is_none_or(|(last, _)| revision > *last) {
+                return ControlFlow::Break(());
+            }
+            differs |= unmatched.remove(&revision).is_some_and(|own| own != crc_of(revision, row));
+            ControlFlow::Continue(())
+        })?;
+        if differs || unmatched.keys().any(|revision| revision.main > compacted) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 impl KeptRows {

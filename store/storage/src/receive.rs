@@ -119,6 +119,10 @@ impl Reception {
         Ok((View::received(rows.history.clone(), self.meta.clone(), last_applied), rows))
     }
 
+    pub(super) fn keeps_state(&self) -> bool {
+        self.keeps_state
+    }
+
     pub(super) fn discard(mut self) {
         self.rows = None;
     }

@@ -13,7 +13,7 @@ pub(super) struct Contact {
     running: BTreeMap<usize, (u64, Duration)>,
     /// Since when each link has passed messages at full speed in both directions. The lower number comes first.
     links: BTreeMap<(usize, usize), Duration>,
-    /// For each running member: since when no path has led to a quorum of running members.
+    /// For each running member: since when no path has led from it or its neighbours to a quorum of running members.
     outnumbered: BTreeMap<usize, Duration>,
     /// The last time at which a disk, a clock or a link was degraded.
     degraded_at: Duration,
@@ -53,6 +53,11 @@ impl Contact {
             let is_outnumbered = 2 * reachable(*member, &paths).len() <= all.len();
             let holds = is_outnumbered && self.running.contains_key(member);
             note(&mut self.outnumbered, *member, holds, now);
+        }
+        // A leader that has only just lost its quorum may reach a member that has had none for long.
+        for (one, other) in paths {
+            let theirs = self.outnumbered.get(&other).copied().unwrap_or_default();
+            self.outnumbered.entry(one).and_modify(|since| *since = theirs.max(*since));
         }
     }
 

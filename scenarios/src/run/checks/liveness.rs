@@ -123,7 +123,7 @@ impl Liveness {
         }
     }
 
-    /// Removes the file `wal-torn-tail`, as the manual advises if a member waits for a voter that stays away.
+    /// Takes the file `wal-torn-tail` away, as the manual advises if a member waits for a voter that stays away.
     fn end_doubt(&self, member: usize) {
         let host = self.members.host(member);
         let is_overdue = self.world.true_time() > self.asked_from + self.limit / 3;

@@ -812,6 +812,9 @@ pub struct ReportRequest {
     /// Asks for a checksum of the log from this entry up to `index`. 0 for none.
     #[prost(uint64, tag = "9")]
     pub log_from: u64,
+    /// Identifies the sender's process. 0 in a call back, which must not cause another one.
+    #[prost(fixed64, tag = "10")]
+    pub process: u64,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReportReply {
@@ -859,6 +862,12 @@ pub struct ReportReply {
     /// Absent unless the log has all requested entries.
     #[prost(fixed32, optional, tag = "18")]
     pub log_checksum: ::core::option::Option<u32>,
+    /// Whether another process has answered as the sender, while this request was open.
+    #[prost(bool, tag = "19")]
+    pub is_sender_doubled: bool,
+    /// The generation of the sender's data directory in which the answering member has seen another state or history.
+    #[prost(uint64, optional, tag = "20")]
+    pub disputed_generation: ::core::option::Option<u64>,
 }
 /// Nested message and enum types in `ReportReply`.
 pub mod report_reply {

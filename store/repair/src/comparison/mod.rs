@@ -4,6 +4,7 @@
 
 mod alarms;
 mod checks;
+mod doubles;
 mod report;
 mod stalls;
 mod survey;
@@ -17,7 +18,6 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use detcd_raft::log_store::LogStore;
-use detcd_raft::peers::Purpose;
 use detcd_raft::{MemberNode, Raft};
 use detcd_replica::evidence::{Conflict, Dispute, Findings};
 use detcd_replica::peer::Callers;
@@ -31,6 +31,7 @@ use tokio::sync::Notify;
 
 use self::alarms::Sightings;
 use self::checks::Checks;
+use self::doubles::Reached;
 use self::stalls::Stalls;
 use self::survey::Survey;
 use self::verdict::Verdict;
@@ -59,8 +60,7 @@ pub struct Comparison<R: Runtime> {
     is_unsettled: AtomicBool,
     /// The last leader that has asked for a report.
     calling_leader: Mutex<Option<(u64, MemberNode)>>,
-    /// Whether a request for a report has arrived, which shows that the member's peer URL leads to this process.
-    is_reached: AtomicBool,
+    reached: Reached,
     compared: Stop,
     ending: OnceLock<String>,
     has_ended: Stop,
@@ -76,14 +76,14 @@ impl<R: Runtime> Comparison<R> {
         member.replica.set_excluded(Exclusion::TornTail, has_torn_tail);
         let comparison = Self {
             member,
-            process: R::random_u64(),
+            process: R::random_u64().max(1),
             has_torn_tail,
             checks: Checks::default(),
             sightings: Mutex::default(),
             surveyed: Notify::new(),
             is_unsettled: AtomicBool::new(true),
             calling_leader: Mutex::default(),
-            is_reached: AtomicBool::new(false),
+            reached: Reached::default(),
             compared: Stop::default(),
             ending: OnceLock::new(),
             has_ended: Stop::default(),
@@ -107,8 +107,6 @@ impl<R: Runtime> Comparison<R> {
         tasks.until_stop(async move { this.keep_alarms().await });
         let this = Arc::clone(self);
         tasks.until_stop(async move { this.notice_former_peer().await });
-        let this = Arc::clone(self);
-        tasks.until_stop(async move { this.notice_double().await });
         let replica = self.member.replica.clone();
         tasks.until_stop(async move {
             replica.state().run_checks(|| replica.evidence().suspect()).await;
@@ -190,7 +188,11 @@ impl<R: Runtime> Comparison<R> {
             verdict = self.decide(&survey);
         }
         let fence = verdict.is_fenced.then(|| {
-            let disputes = replica.evidence().findings().disputes;
+            let mut disputes = replica.evidence().findings().disputes;
+            for accuser in survey.accusers() {
+                let dispute = Dispute { conflict: Conflict::State, generation: accuser.generation };
+                disputes.entry(accuser.id).or_insert(dispute);
+            }
             Fence::new(self.describe(&disputes, &survey.first_differences), verdict.is_outvoted)
         });
         replica.set_excluded(Exclusion::OtherHistory, verdict.is_excluded);
@@ -229,7 +231,8 @@ impl<R: Runtime> Comparison<R> {
             let mut former: BTreeMap<_, _> =
                 findings.disputes.extract_if(.., is_former_peer).collect();
             let mut verdict = verdict::decide(own, &survey.opinions, findings);
-            verdict.is_fenced |= !former.is_empty();
+            let is_accused = !verdict.is_confirmed && survey.accusers().next().is_some();
+            verdict.is_fenced |= !former.is_empty() || is_accused;
             findings.disputes.append(&mut former);
             findings.has_recent_conflict |= verdict.is_fenced || verdict.has_conflict;
             verdict
@@ -272,27 +275,5 @@ impl<R: Runtime> Comparison<R> {
         evidence.change(|findings| findings.add(peer, dispute));
         self.fence_for_disputes();
         evidence.suspect();
-    }
-
-    /// Many networks do not let a member reach its own URL, so only an answer counts.
-    async fn notice_double(&self) {
-        let replica = &self.member.replica;
-        let members = replica.members();
-        let own = members.iter().find(|it| it.id == replica.member_id() && members.len() > 1);
-        let Some(peer_urls) = own.map(|it| it.peer_urls.clone()) else { return };
-        let (urls, node) = (peer_urls.join(","), MemberNode { peer_urls, awaits_vote: false });
-        while !self.is_reached.load(Relaxed) {
-            // No member has the id 0, so the metrics do not show this member as its own peer.
-            let reply = self.ask_over(0, self.request(replica.member_id()), &node).await;
-            replica.peers().forget(0, Purpose::Control);
-            let lineage = replica.state().cluster_history().lineage.to_string();
-            if reply.is_ok_and(|it| it.process != self.process && it.lineage == lineage) {
-                return self.end(format!(
-                    "another process runs as this member at {urls}: this data directory is a copy \
-                     of that member's; start with an empty data directory"
-                ));
-            }
-            R::sleep(replica.config().election_timeout()).await;
-        }
     }
 }

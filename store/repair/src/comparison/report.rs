@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use detcd_api::peer;
 use detcd_machine::{Command, Fingerprint, LeaseCommand, Requester};
 use detcd_raft::{LogId, MemberNode, Proposal, codec};
+use detcd_replica::evidence::Conflict;
 use detcd_runtime::Runtime;
 use openraft_rt::WatchReceiver;
 use tonic::Status;
@@ -28,6 +29,7 @@ impl<R: Runtime> Comparison<R> {
         let Parts { replica, raft, log, log_store, .. } = &self.member;
         let (state, index) = (replica.state(), request.index);
         self.note_caller(&request);
+        let is_sender_doubled = self.is_sender_doubled(&request).await;
         let barrier = if request.wants_barrier { self.barrier().await } else { None };
         // An entry that the sender has applied usually reaches this member with the next heartbeat.
         _ = R::timeout(2 * replica.heartbeat(), state.applied(index)).await;
@@ -56,13 +58,15 @@ impl<R: Runtime> Comparison<R> {
             peer_urls: node.peer_urls,
             awaits_vote: false,
         };
+        let findings = replica.evidence().findings();
+        let dispute = findings.disputes.get(&request.sender);
         Ok(peer::ReportReply {
             phase: peer::report_reply::Phase::Running.into(),
             process: self.process,
             lineage: state.cluster_history().lineage.to_string(),
             generation: replica.peers().own_generation(),
             sender_generation: state.generation(request.sender),
-            is_copy: replica.evidence().findings().is_copy,
+            is_copy: findings.is_copy,
             is_fenced: replica.is_fenced(),
             term,
             is_leader,
@@ -75,6 +79,10 @@ impl<R: Runtime> Comparison<R> {
             fingerprint: fingerprint.map(to_peer),
             earlier_values: if differs { state.fingerprints_up_to(index) } else { Vec::new() },
             log_checksum,
+            is_sender_doubled,
+            disputed_generation: dispute
+                .filter(|it| it.conflict >= Conflict::State)
+                .map(|it| it.generation),
         })
     }
 
@@ -86,7 +94,6 @@ impl<R: Runtime> Comparison<R> {
     }
 
     fn note_caller(&self, request: &peer::ReportRequest) {
-        self.is_reached.store(true, Relaxed);
         if request.is_fenced {
             self.is_unsettled.store(true, Relaxed);
         }

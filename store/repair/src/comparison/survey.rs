@@ -66,12 +66,22 @@ impl Survey {
         self.replies().filter(move |(opinion, reply)| is_odd(opinion, reply)).map(|(it, _)| it.id)
     }
 
-    /// The members without a comparable fingerprint, each with the last index that both sides have applied.
-    pub(super) fn undecided(&self) -> impl Iterator<Item = (u64, u64)> {
+    /// The members without a comparable fingerprint, each with this member's applied index and its own.
+    pub(super) fn undecided(&self) -> impl Iterator<Item = (u64, [u64; 2])> {
         let undecided = self.replies().filter(|(it, _)| it.relation == Relation::Undecided);
         undecided.map(|(it, reply)| {
-            (it.id, reply.applied.map_or(0, |applied| applied.index).min(self.own.applied.index))
+            (it.id, [self.own.applied.index, reply.applied.map_or(0, |applied| applied.index)])
         })
+    }
+
+    /// The members that dispute this member's data, and are too far ahead for this member to compare.
+    pub(super) fn accusers(&self) -> impl Iterator<Item = &Opinion> {
+        let accuses = |opinion: &Opinion, reply: &peer::ReportReply| {
+            opinion.relation == Relation::Undecided
+                && reply.first_index > self.own.applied.index
+                && reply.disputed_generation >= Some(self.own.generation)
+        };
+        self.replies().filter(move |(opinion, reply)| accuses(opinion, reply)).map(|(it, _)| it)
     }
 
     pub(super) fn is_unanimous(&self) -> bool {
@@ -88,6 +98,7 @@ impl<R: Runtime> Comparison<R> {
             cluster_id: replica.peers().cluster_id(),
             recipient,
             sender: replica.member_id(),
+            process: self.process,
             is_fenced: replica.is_fenced(),
             ..Default::default()
         }
@@ -98,16 +109,7 @@ impl<R: Runtime> Comparison<R> {
         request: peer::ReportRequest,
         node: &MemberNode,
     ) -> Result<peer::ReportReply, Status> {
-        self.ask_over(request.recipient, request, node).await
-    }
-
-    /// Uses the connection of the member `id`.
-    pub(super) async fn ask_over(
-        &self,
-        id: u64,
-        request: peer::ReportRequest,
-        node: &MemberNode,
-    ) -> Result<peer::ReportReply, Status> {
+        let id = request.recipient;
         let (replica, config) = (&self.member.replica, self.member.replica.config());
         let is_slow = request.wants_barrier || request.log_from > 0;
         let limit = 2 * if is_slow { config.request_timeout() } else { config.election_timeout() };
@@ -116,7 +118,9 @@ impl<R: Runtime> Comparison<R> {
             let channel = channel.map_err(|error| Status::unavailable(error.to_string()))?;
             Ok(comparison_client_on(channel).report(request).await?.into_inner())
         };
-        R::timeout(limit, asking).await.map_err(|_| Status::deadline_exceeded("no answer"))?
+        let answer = R::timeout(limit, asking).await;
+        let answer = answer.map_err(|_| Status::deadline_exceeded("no answer"))?;
+        answer.inspect(|reply| self.end_if_doubled(id, reply))
     }
 
     pub(super) async fn survey(&self) -> Survey {
@@ -197,6 +201,8 @@ impl<R: Runtime> Comparison<R> {
             Err(status) if status.code() == Code::Unimplemented => Relation::Unable,
             Err(_) => Relation::Silent,
         };
+        let error = answer.as_ref().err().map(Status::message);
+        tracing::debug!(member = format!("{id:x}"), ?relation, error, "compared the data");
         let reply = answer.unwrap_or_default();
         survey.opinions.push(Opinion {
             id,
@@ -250,7 +256,10 @@ fn relation(own: &Own, (id, reply): (u64, &peer::ReportReply), generation: u64) 
         Phase::UnusableData => return Relation::Silent,
         Phase::NoData => return Relation::NoData,
     }
-    let leads = reply.is_leader && reply.term >= own.term;
+    // A leader of an earlier term may merely be deposed, unless it has forgotten that it led a later one.
+    let may_be_deposed =
+        reply.term < own.term && own.followed.is_none_or(|it| it.1 != id || it.0 <= reply.term);
+    let leads = reply.is_leader && !may_be_deposed;
     let lineage = Lineage::parse(&reply.lineage);
     // This is no conflict, because a new member has the older lineage until it has applied the forced recovery.
     if own.lineage.is_related(&lineage) && own.lineage.was_forced_since(&lineage) {
@@ -288,8 +297,8 @@ mod tests {
         Some(LogId { term, node_id: 0, index })
     }
 
-    fn relation_to(lineage: &str, change: impl FnOnce(&mut peer::ReportReply)) -> Relation {
-        let own = Own {
+    fn own(lineage: &str) -> Own {
+        Own {
             applied: id(3, 20).unwrap(),
             purged: id(2, 8),
             term: 4,
@@ -297,16 +306,23 @@ mod tests {
             lineage: Lineage::parse(lineage),
             generation: 0,
             fingerprint: Some(Fingerprint { check: 7, value: 1 }),
-        };
-        let mut reply = peer::ReportReply {
+        }
+    }
+
+    fn reply() -> peer::ReportReply {
+        peer::ReportReply {
             lineage: "0.a".into(),
             generation: 1,
             applied: id(3, 10),
             last: id(3, 10),
             ..Default::default()
-        };
+        }
+    }
+
+    fn relation_to(lineage: &str, change: impl FnOnce(&mut peer::ReportReply)) -> Relation {
+        let mut reply = reply();
         change(&mut reply);
-        relation(&own, (3, &reply), 1)
+        relation(&own(lineage), (3, &reply), 1)
     }
 
     #[test]
@@ -323,6 +339,13 @@ mod tests {
             relation_to("0.a", |it| (it.is_leader, it.term, it.last) = (true, term, id(term, 30)))
         };
         assert_eq!([5, 4].map(with_all_entries), [Relation::Undecided, other(true)]);
+    }
+
+    #[test]
+    fn a_leader_that_has_forgotten_its_later_term_is_not_merely_deposed() {
+        let reply = peer::ReportReply { is_leader: true, term: 3, ..reply() };
+        let relations = [2, 3].map(|id| relation(&own("0.a"), (id, &reply), 1));
+        assert_eq!(relations, [Relation::OtherHistory { leads: true }, Relation::Undecided]);
     }
 
     #[test]

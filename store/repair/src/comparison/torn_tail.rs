@@ -23,7 +23,7 @@ use openraft_rt::Instant;
 use tonic::Code;
 
 use super::{Comparison, Parts};
-use crate::set_aside::BROKEN_TAIL;
+use crate::set_aside;
 
 /// In election timeouts.
 const ADVICE_AFTER: u32 = 5;
@@ -53,11 +53,8 @@ impl<R: Runtime> Comparison<R> {
         }
         replica.set_log_floor(None);
         let disk = Arc::clone(disk);
-        let settle = move || disk.rename(TORN_TAIL, BROKEN_TAIL).and_then(|()| disk.sync_dir());
-        match R::blocking(settle).await {
-            Ok(()) => {
-                tracing::info!(file = BROKEN_TAIL, "no other member misses the log's torn tail")
-            }
+        match R::blocking(move || set_aside::torn_tail(&*disk)).await {
+            Ok(file) => tracing::info!(file, "no other member misses the log's torn tail"),
             Err(error) => tracing::warn!(%error, "cannot rename the file {TORN_TAIL}"),
         }
     }
@@ -76,7 +73,7 @@ impl<R: Runtime> Comparison<R> {
                 tracing::warn!(
                     "the end of the log is torn or damaged, so this member votes only after all other \
                      voters have answered, or a leader has; start the other members. If they are lost \
-                     for good, remove the file {TORN_TAIL} and restart, at the risk of the last writes"
+                     for good, move the file {TORN_TAIL} away and restart, at the risk of the last writes"
                 );
             }
             R::sleep(replica.heartbeat()).await;

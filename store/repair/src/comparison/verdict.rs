@@ -55,6 +55,8 @@ pub(super) struct Verdict {
     pub(super) is_fenced: bool,
     /// Whether any member's state differs from this member's, even if a majority confirms this member.
     pub(super) has_conflict: bool,
+    /// Whether a majority of originals has this member's state.
+    pub(super) is_confirmed: bool,
     /// Whether the member must also leave Raft.
     pub(super) is_excluded: bool,
     /// Whether a majority has the same history and another state, so that a repair loses nothing.
@@ -100,6 +102,7 @@ pub(super) fn decide(own: Own, others: &[Opinion], findings: &mut Findings) -> V
     Verdict {
         is_fenced: !findings.disputes.is_empty(),
         has_conflict: others.iter().any(|it| matches!(it.relation, Relation::OtherState(_))),
+        is_confirmed,
         is_excluded,
         is_outvoted: !is_excluded && others.iter().any(outvotes),
         is_compared: findings.disputes.values().any(|it| it.conflict > Conflict::Lineage)
@@ -110,6 +113,8 @@ pub(super) fn decide(own: Own, others: &[Opinion], findings: &mut Findings) -> V
 
 fn update(own: Own, other: &Opinion, findings: &mut Findings) {
     let known = findings.disputes.remove(&other.id).filter(|it| it.generation >= other.generation);
+    let kept = known.filter(|_| other.relation == Relation::Silent);
+    let generation = kept.map_or(other.generation, |it| it.generation);
     let known = known.and_then(|it| match it.conflict {
         Conflict::History if other.has_same_log => Some(Conflict::State),
         Conflict::Lineage if other.shares_history() => None,
@@ -123,7 +128,7 @@ fn update(own: Own, other: &Opinion, findings: &mut Findings) {
         Relation::OtherHistory { .. } => Some(Conflict::History),
         Relation::Silent | Relation::Unable | Relation::Undecided | Relation::Same => known,
     };
-    let dispute = |conflict| (other.id, Dispute { conflict, generation: other.generation });
+    let dispute = |conflict| (other.id, Dispute { conflict, generation });
     findings.disputes.extend(conflict.map(dispute));
 }
 
@@ -207,6 +212,19 @@ mod tests {
             let surveys = [dispute.clone(), silence.clone(), end];
             assert_eq!(outcomes(&surveys), ["fenced", "fenced", "serves"]);
         }
+    }
+
+    #[test]
+    fn a_new_dispute_is_about_the_generation_that_answers_next() {
+        let mut findings = Findings::default();
+        findings.add(1, Dispute::with_present_data(Conflict::Rows));
+        let is_fenced =
+            [(Silent, 0), (Undecided, 1), (Undecided, 2)].map(|(relation, generation)| {
+                let mut others = voters(&[relation, Undecided]);
+                others[0].generation = generation;
+                decide(OWN, &others, &mut findings).is_fenced
+            });
+        assert_eq!(is_fenced, [true, true, false]);
     }
 
     #[test]

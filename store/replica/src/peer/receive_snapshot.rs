@@ -50,8 +50,9 @@ impl<R: Runtime> PeerService<R> {
                 }
                 Err(status) => return Err(status),
             };
-            if lacks_revisions(&member.replica, &writer) {
-                let status = Status::failed_precondition("the snapshot lacks applied revisions");
+            if contradicts_state(&member.replica, &writer).await {
+                let status =
+                    Status::failed_precondition("the snapshot contradicts applied revisions");
                 return Err(dispute(&member.replica, sender, status).await);
             }
             // The transfer may have taken long.
@@ -89,20 +90,22 @@ fn has_other_rows<R: Runtime>(replica: &Replica<R>) -> bool {
     state.storage().take_contradiction(state.with_machine(|machine| machine.compact_revision()))
 }
 
-/// Whether the snapshot has later entries than this member, but an earlier revision or compaction, or too few rows.
-fn lacks_revisions<R: Runtime>(replica: &Replica<R>, snapshot: &SnapshotWriter<R>) -> bool {
-    replica.state().with_last_applied(|machine, own| {
-        snapshot.last_applied().is_some_and(|it| it.position.index > own.position.index)
+/// Whether the snapshot has later entries than this member, but an earlier revision or compaction, or other rows.
+async fn contradicts_state<R: Runtime>(replica: &Replica<R>, snapshot: &SnapshotWriter<R>) -> bool {
+    let state = replica.state();
+    let is_later = |own: u64| snapshot.last_applied().is_some_and(|it| it.position.index > own);
+    let has_other_rows = is_later(state.applied_index()) && snapshot.contradicts_own_rows().await;
+    state.with_last_applied(|machine, own| {
+        is_later(own.position.index)
             && (snapshot.revision().is_some_and(|revision| revision < machine.revision())
                 || snapshot.compact_revision().is_some_and(|it| it < machine.compact_revision())
-                || snapshot.lacks_own_rows())
+                || has_other_rows)
     })
 }
 
 /// Keeps the member's own rows, because they may be the last correct ones. Returns `status`.
 async fn dispute<R: Runtime>(replica: &Replica<R>, sender: u64, status: Status) -> Status {
-    let generation = replica.peers().generation(sender);
-    let dispute = Dispute { conflict: Conflict::Rows, generation };
+    let dispute = Dispute::with_present_data(Conflict::Rows);
     replica.evidence().change(|findings| findings.add(sender, dispute));
     replica.evidence().suspect();
     R::sleep(PAUSE_AFTER_DISPUTE * replica.config().election_timeout()).await;
@@ -130,7 +133,10 @@ async fn receive<R: Runtime>(
         }
         offset += chunk.data.len() as u64;
         meter.received_bytes.inc_by(chunk.data.len() as u64);
-        member.replica.leader_contact().heard(header.vote.as_ref().map_or(0, |vote| vote.term));
+        // A leader repeats a disputed snapshot even when it has lost its quorum.
+        if !member.replica.is_fenced() {
+            member.replica.leader_contact().heard(header.vote.as_ref().map_or(0, |vote| vote.term));
+        }
         writer.write(chunk.data).await.map_err(storage_failed)?;
         if chunk.last {
             break;

@@ -1,6 +1,7 @@
 //! Tests that a storage can replace its state with a snapshot of another storage.
 
 use bytes::Bytes;
+use detcd_machine::{Change, Row};
 use detcd_runtime::tokio::TokioRuntime;
 use detcd_storage::{Error, LastApplied, SnapshotError, SnapshotReader, Storage};
 use detcd_testing::disk::TestDisk;
@@ -217,6 +218,34 @@ async fn an_interrupted_transfer_continues_after_any_chunk() {
         open(&disk).await.unwrap().assert_recovered(&history[119]).await;
     }
     assert!(sizes.first() > sizes.last(), "{sizes:?}");
+}
+
+#[tokio::test]
+async fn a_whole_snapshot_is_compared_with_the_rows_of_its_receiver() {
+    // The model's revisions are text, which a receiver would not understand.
+    let mut history = history(&mut Rng(38), 60);
+    for step in &mut history {
+        step.changes.retain(|it| matches!(it, Change::Put { .. }));
+    }
+    let member = member_with(&TestDisk::new(), &history[..40]).await;
+    let is_contradicted_by = async |steps: &[Step]| {
+        let mut writer = member.storage.install().await.unwrap();
+        for chunk in snapshot_of(steps, 5_000).await {
+            writer.write(chunk).await.unwrap();
+        }
+        writer.complete().await.unwrap();
+        writer.contradicts_own_rows().await
+    };
+    assert!(!is_contradicted_by(&history).await);
+    for place in (0..60).filter(|place| !history[*place].changes.is_empty()) {
+        let (mut changed, mut lacking) = (history.clone(), history.clone());
+        if let Change::Put { row, .. } = &mut changed[place].changes[0] {
+            *row = Row::Tombstone { key: "other".into() };
+        }
+        lacking[place].changes.pop();
+        assert_eq!(is_contradicted_by(&changed).await, place < 40, "changed in step {place}");
+        assert_eq!(is_contradicted_by(&lacking).await, place < 40, "lacking in step {place}");
+    }
 }
 
 #[test]

@@ -265,6 +265,7 @@ async fn open_data<'a, R: Runtime>(
     let mut recovered = recover::recover::<R>(config, ids, environment, opened).await?;
     // All members may find damaged blocks while they load their state, so they must help each other before that.
     if repair::is_enabled(config) {
+        repairs.load_disputes(environment.disk.clone()).await.map_err(rejoin::failed)?;
         repairs.share_rows(&recovered.storage, &secured.dialer, config);
     }
     founding.prepare_log(&mut recovered, &callers).await?;

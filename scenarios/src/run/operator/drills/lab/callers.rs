@@ -228,7 +228,9 @@ async fn send_snapshot(
     snapshot.frames[1].2.extend(encode_stored_membership(&stored.last_membership));
     snapshot.frames[2].2 = revision.to_le_bytes().into();
     snapshot.frames.push((META, MetaKey::RemovedMember(removed).encode(), Vec::new()));
-    snapshot.end.1 = [0, 2];
+    // Only a compaction explains that the member's rows are missing.
+    snapshot.frames.push((META, MetaKey::Compacted.encode(), revision.to_le_bytes().into()));
+    snapshot.end.1 = [0, 3];
     let chunk = snapshot.into_chunk().encode_to_vec();
     leader.caller.call("Snapshot", chunk).await
 }
@@ -242,7 +244,7 @@ async fn older_revision(lab: Lab) -> Checked {
     lab.members.cluster.observed().tolerate_violations();
     let given = send_snapshot(&leader, 10, revision - 1, &voters, STRANGER).await;
     let is_refused =
-        given.as_ref().is_err_and(|it| it.message().contains("lacks applied revisions"));
+        given.as_ref().is_err_and(|it| it.message().contains("contradicts applied revisions"));
     require(is_refused && lab.members.status(2).revision == revision, || {
         format!("an older snapshot gives {given:?}")
     })
