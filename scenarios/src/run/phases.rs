@@ -192,7 +192,7 @@ impl Run {
             recorder.upkeep(MaintenanceLine { time: 0, called: 0, member: 1, record });
         }
         let findings = Findings::new(world.clone());
-        let changes = Changes::new(world.clone(), members.clone(), findings.clone());
+        let changes = Changes::new(members.clone(), findings.clone(), &plan.cluster);
         let (panics, branch) = (options.panics.clone(), options.branch);
         let account_rounds = Arc::default();
         let accidents = plan.has_accidents().then(|| Accidents::new(&plan, &members, &findings));

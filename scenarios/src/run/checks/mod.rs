@@ -17,6 +17,7 @@ pub(super) mod liveness;
 pub(super) mod monitor;
 pub(super) mod needless_refusals;
 pub(super) mod panic_verdict;
+pub(super) mod prompt_removal;
 pub(super) mod properties;
 pub(super) mod quorum_recovery;
 pub(super) mod recoverable;

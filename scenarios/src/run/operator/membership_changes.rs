@@ -17,7 +17,9 @@ use sim::random::Stream;
 use sim::{SimRuntime, World};
 
 use crate::dice::Dice;
+use crate::plan::ClusterPlan;
 use crate::run::checks::findings::Findings;
+use crate::run::checks::prompt_removal;
 use crate::run::cluster::members::Members;
 use crate::run::cluster::quorum;
 use crate::run::cluster::roster;
@@ -95,12 +97,15 @@ pub(crate) struct Changes {
     world: World,
     members: Members,
     findings: Findings,
+    /// How soon a removed follower must stop.
+    removal_limit: Duration,
     inner: Arc<Mutex<Inner>>,
 }
 
 impl Changes {
-    pub(crate) fn new(world: World, members: Members, findings: Findings) -> Self {
-        Self { world, members, findings, inner: Arc::default() }
+    pub(crate) fn new(members: Members, findings: Findings, cluster: &ClusterPlan) -> Self {
+        let (world, removal_limit) = (members.world.clone(), prompt_removal::time_limit(cluster));
+        Self { world, members, findings, removal_limit, inner: Arc::default() }
     }
 
     pub(crate) fn order(&self, order: Order) {
@@ -313,6 +318,8 @@ impl ChangeExecutor {
             roster::retire(&members, member);
             return;
         }
+        let (findings, limit) = (self.changes.findings.clone(), self.changes.removal_limit);
+        drop(SimRuntime::spawn(prompt_removal::check(members.clone(), findings, member, limit)));
         drop(SimRuntime::spawn(async move {
             SimRuntime::sleep(FAREWELL).await;
             members.endpoints.remove(member);
