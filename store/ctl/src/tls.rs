@@ -55,7 +55,7 @@ pub(crate) fn config(files: &Files<'_>, trust_all: bool) -> Result<ClientConfig>
 }
 
 fn key_pair(cert: &str, key: &str) -> Result<CertifiedKey> {
-    // A backup job loads its files again for each connection.
+    // A program may load its files more than once.
     static WARNED: Once = Once::new();
     let (chain, private) = (certificates(cert)?, private_key(key)?);
     if let Some(warning) =

@@ -163,7 +163,7 @@ impl<R: Runtime> Peers<R> {
         self.inner.withholds_snapshots.load(Ordering::Relaxed)
     }
 
-    /// Keeps the member from winning an election, whatever has started it.
+    /// Keeps the member from getting the votes of others, whatever has started the election.
     pub fn withhold_vote_requests(&self, withholds: bool) {
         self.inner.withholds_vote_requests.store(withholds, Ordering::Relaxed);
     }

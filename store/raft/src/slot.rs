@@ -1,7 +1,7 @@
 //! Holds a shared connection, and lets one caller at a time try to open it.
 //!
-//! Waiting callers form no queue. A leader without a quorum stops polling its heartbeats, and an async mutex would keep
-//! their turn for them while all other callers wait.
+//! An async mutex would not do, because it hands the lock to the next waiter even if nobody polls that waiter. A leader
+//! without a quorum stops polling its heartbeats, so one of them would block all other callers.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 

@@ -39,7 +39,7 @@ struct Received {
     root: Claim,
     view: View,
     appender: Appender,
-    /// Whether the transfer has verified the member's own rows.
+    /// Whether the snapshot builds on the member's own rows. If so, the transfer has already compared them.
     keeps_state: bool,
 }
 
@@ -90,8 +90,8 @@ impl<R: Runtime> SnapshotWriter<R> {
         self.revisions().map(|(_, revision)| revision)
     }
 
-    /// Whether the complete snapshot has changed a row of this member, or lacks one that none of the sender's
-    /// compactions has reached. The comparison ends at a block that cannot be read.
+    /// Whether a row of this member differs in the complete snapshot, or is missing although it is newer than the
+    /// sender's compaction. The comparison ends at a block that cannot be read.
     pub async fn contradicts_own_rows(&self) -> bool {
         let (Progress::Complete(received), Some(compacted), Ok(database)) =
             (&self.progress, self.compact_revision(), self.shared.database())

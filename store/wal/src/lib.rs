@@ -73,7 +73,7 @@ pub use self::durable_offset::{DurableEnd, DurableEndReader};
 pub use self::error::{Damage, Error, Refusal};
 pub use self::log::Log;
 
-/// Holds the bytes that recovery has cut from the end of the log.
+/// The name of the file in which recovery saves a torn tail before it erases that tail from the log.
 pub const TORN_TAIL: &str = "wal-torn-tail";
 
 /// A position in the Raft log.

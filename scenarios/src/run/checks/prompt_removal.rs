@@ -1,4 +1,6 @@
-//! Checks that a removed follower stops at its first refused call, because its peers may be gone soon afterwards.
+//! Checks that a removed follower stops as soon as a peer refuses its call.
+//!
+//! The follower must not wait for a later answer, because the operator may stop its peers first.
 
 use std::time::Duration;
 
@@ -19,7 +21,8 @@ pub(crate) fn time_limit(cluster: &ClusterPlan) -> Duration {
     cluster.heartbeat * HEARTBEATS + GRACE + cluster.speeds.slack()
 }
 
-/// Must be called when the removal is certain. Demands nothing during faults; `final_membership` covers those cases.
+/// Call this once the cluster has confirmed the removal. It checks nothing if a fault happens around that time.
+/// `final_membership` still checks that the member stops by the end of the run.
 pub(crate) async fn check(members: Members, findings: Findings, member: usize, limit: Duration) {
     let removed_at = members.world.true_time();
     if !follows_the_leader(&members, member) {

@@ -26,7 +26,7 @@ impl Reached {
 }
 
 impl<R: Runtime> Comparison<R> {
-    /// Ends this process if the member `id` has found its double.
+    /// Stops this process if the peer `id` reports that another process answers at this member's peer URL.
     pub(super) fn end_if_doubled(&self, id: u64, reply: &peer::ReportReply) {
         if reply.is_sender_doubled && self.is_of_this_cluster(reply) {
             self.end(format!(
@@ -46,13 +46,13 @@ impl<R: Runtime> Comparison<R> {
         let Some(node) = stored.membership().get_node(&id) else { return false };
         let Some(reply) = Box::pin(self.call_back(id, node)).await else { return false };
         self.reached.lock().insert(id, reply.process);
-        // A process with a replaced directory stops by itself.
+        // If a repair has replaced the other process's data directory, that process stops and the sender may stay.
         reply.process != process
             && self.is_of_this_cluster(&reply)
             && reply.generation >= self.member.replica.peers().generation(id)
     }
 
-    /// Uses a new connection, because an old one may lead to a process that has lost the URL.
+    /// Uses a new connection. An existing one may still lead to an earlier process after the URL has moved.
     async fn call_back(&self, id: u64, node: &MemberNode) -> Option<peer::ReportReply> {
         let replica = &self.member.replica;
         let calling = async {

@@ -15,7 +15,7 @@ const SURVEYS: u32 = 2;
 pub(super) struct Stalls(BTreeMap<u64, ([u64; 2], u32)>);
 
 impl Stalls {
-    /// Returns true after 2, 4, 8 and so on such surveys. The member that stands still may be the one that is ahead.
+    /// Returns true when one of two members has applied nothing for 2, 4, 8 and so on surveys, even if it is ahead.
     pub(super) fn need_logs(&mut self, survey: &Survey) -> bool {
         let count = |(id, [own, theirs]): (u64, [u64; 2])| {
             let earlier = self.0.get(&id).filter(|(was, _)| was[0] == own || was[1] == theirs);

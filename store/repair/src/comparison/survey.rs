@@ -66,7 +66,7 @@ impl Survey {
         self.replies().filter(move |(opinion, reply)| is_odd(opinion, reply)).map(|(it, _)| it.id)
     }
 
-    /// The members without a comparable fingerprint, each with this member's applied index and its own.
+    /// The members without a comparable fingerprint, each with two applied indexes: this member's and theirs.
     pub(super) fn undecided(&self) -> impl Iterator<Item = (u64, [u64; 2])> {
         let undecided = self.replies().filter(|(it, _)| it.relation == Relation::Undecided);
         undecided.map(|(it, reply)| {
@@ -74,7 +74,8 @@ impl Survey {
         })
     }
 
-    /// The members that dispute this member's data, and are too far ahead for this member to compare.
+    /// The members that dispute this member's data. Only those count that have purged this member's last applied entry,
+    /// because this member cannot check their claim.
     pub(super) fn accusers(&self) -> impl Iterator<Item = &Opinion> {
         let accuses = |opinion: &Opinion, reply: &peer::ReportReply| {
             opinion.relation == Relation::Undecided
@@ -173,7 +174,7 @@ impl<R: Runtime> Comparison<R> {
         survey
     }
 
-    /// A founder that has applied nothing has no member list. It asks the leader, to learn whether it was replaced.
+    /// A founder that has applied nothing has no member list. Only the leader can tell it that it was replaced.
     fn known_members(&self) -> Vec<Member> {
         let mut members = self.member.replica.members();
         if members.is_empty() {

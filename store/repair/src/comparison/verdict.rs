@@ -55,7 +55,7 @@ pub(super) struct Verdict {
     pub(super) is_fenced: bool,
     /// Whether any member's state differs from this member's, even if a majority confirms this member.
     pub(super) has_conflict: bool,
-    /// Whether a majority of originals has this member's state.
+    /// Whether this member's check is current, and a majority of the voters has its state. Copies do not count.
     pub(super) is_confirmed: bool,
     /// Whether the member must also leave Raft.
     pub(super) is_excluded: bool,

@@ -90,7 +90,7 @@ impl PrivateKey {
         }
     }
 
-    /// The text of that warning, for programs without a log.
+    /// The warning about a key that the `rsa` crate handles, for programs without a log.
     pub fn timing_warning(&self) -> Option<String> {
         let Secret::ShortRsa(key) = &self.secret else { return None };
         Some(format!(
