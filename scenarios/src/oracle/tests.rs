@@ -130,7 +130,7 @@ fn a_new_lease_changes_the_hash() {
 }
 
 #[test]
-fn a_watcher_gets_each_event_once_and_ends_with_its_permission() {
+fn a_watcher_gets_each_event_once_and_pauses_without_its_permission() {
     let (mut oracle, root) = (with_ann(), Some("root"));
     let mut watcher = oracle.watcher(WatchCreateRequest::key("a"), Some("ann"));
     for (key, revision) in [("a", REVISION + 1), ("b", REVISION + 2)] {
@@ -140,7 +140,7 @@ fn a_watcher_gets_each_event_once_and_ends_with_its_permission() {
     assert_eq!(oracle.due(&mut watcher), Due::Events(Vec::new()));
     let delete = AuthRoleDeleteRequest { role: "ann".into() };
     oracle.judge(("RoleDelete", root), &delete, done(REVISION + 2)).unwrap();
-    assert_eq!(oracle.due(&mut watcher), Due::End { compact_revision: 0 });
+    assert_eq!(oracle.due(&mut watcher), Due::Suspension);
 }
 
 #[test]

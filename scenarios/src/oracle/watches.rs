@@ -15,6 +15,8 @@ pub(crate) struct Watcher {
     user: Option<&'static str>,
     /// The first revision whose events the watcher has not received.
     next: i64,
+    /// Whether the user has been deleted since the watcher's creation.
+    is_logged_out: bool,
 }
 
 /// What a watcher must receive before the next request.
@@ -24,7 +26,11 @@ pub(crate) enum Due {
     Events(Vec<KvEvent>),
     /// Nothing, because the watcher starts at a future revision.
     Nothing,
-    /// A cancellation, with the compacted revision or 0.
+    /// Nothing, because the user may not read the keys.
+    Suspension,
+    /// The end of the stream, after which a client logs in again.
+    Login,
+    /// A cancellation, with the compacted revision.
     End { compact_revision: i64 },
 }
 
@@ -49,7 +55,7 @@ impl Oracle {
     ) -> Watcher {
         let next =
             if request.start_revision == 0 { self.revision() + 1 } else { request.start_revision };
-        Watcher { request, user, next }
+        Watcher { request, user, next, is_logged_out: false }
     }
 
     /// Judges the first response, and returns whether the watcher exists.
@@ -75,8 +81,13 @@ impl Oracle {
     /// Must be called after each request that changes keys or accounts.
     pub(crate) fn due(&self, watcher: &mut Watcher) -> Due {
         let compacted = self.keys.compacted();
+        watcher.is_logged_out |= !self.accounts.user_names().any(|it| Some(&**it) == watcher.user);
+        let needs_login = watcher.is_logged_out && self.accounts.is_enabled;
+        if needs_login && (watcher.user.is_none() || !self.is_refused(watcher)) {
+            return Due::Login;
+        }
         if self.is_refused(watcher) {
-            return Due::End { compact_revision: 0 };
+            return Due::Suspension;
         }
         if watcher.next < compacted {
             return Due::End { compact_revision: compacted };

@@ -24,9 +24,9 @@ The connection stays open, but the leader reports the member as inactive and `do
   $ fill() { for _ in $(seq 100); do head -c 200000 /dev/zero | etcdctl put filler >/dev/null; done; }
   $ fill && etcdctl user delete ann >/dev/null && add ann && etcdctl put k secret >/dev/null && fill
   $ kill -CONT "${pids[m3]}"
-  $ eventually grep -q events root.log && eventually grep -q canceled ann.log
-  $ jq -r '.result | .cancel_reason // .events // empty' ann.log
-  rpc error: code = Unauthenticated desc = etcdserver: invalid auth token
+  $ eventually grep -q events root.log && eventually grep -q error ann.log
+  $ jq -r '.error.message // .result.events // empty' ann.log
+  etcdserver: invalid auth token; log in again, and resume the watch
   $ metric 3 '^etcd_snap_db_save_total_duration_seconds_count [1-9]' && metric 1 '^etcd_snap_fsync_duration_seconds_count [1-9]'
 
 A leader that is paused sends its heartbeats late.

@@ -10,7 +10,7 @@ use prometheus::IntCounter;
 
 use super::history::History;
 use super::index::{Index, Synced};
-use super::queue::{Delivery, Lagging, Output, Queue};
+use super::queue::{Delivery, Lagging, Output, Queue, Suspended};
 use super::range::KeyRange;
 use super::subscription::{NO_WATCHER, Subscription};
 use super::sync::{Mutex, MutexGuard};
@@ -46,7 +46,7 @@ pub struct Counts {
     pub streams: usize,
     /// Number of watchers that are up to date and get each revision when it is published.
     pub synced: usize,
-    /// Number of lagging watchers, which are served from the history.
+    /// Number of lagging and suspended watchers, which are served from the history.
     pub unsynced: usize,
 }
 
@@ -81,10 +81,16 @@ struct State {
     index: Index,
     queues: BTreeMap<u64, Arc<Queue>>,
     /// The users of the streams that have one.
-    users: BTreeMap<u64, String>,
-    /// Counts the calls of [`Hub::revoke`].
+    users: BTreeMap<u64, User>,
+    /// Counts the calls of [`Hub::revoke`] and [`Hub::log_out`].
     revocations: u64,
     next_stream: u64,
+}
+
+struct User {
+    name: String,
+    /// The name may now belong to someone else, so the stream's login no longer counts.
+    is_logged_out: bool,
 }
 
 /// The result of a permission check for a new watcher.
@@ -122,7 +128,11 @@ impl Hub {
 
     pub fn counts(&self) -> Counts {
         let state = self.state();
-        let unsynced = state.queues.values().map(|queue| queue.lagging_count()).sum();
+        let unsynced = state
+            .queues
+            .values()
+            .map(|queue| queue.lagging_count() + queue.suspended_count())
+            .sum();
         Counts { streams: state.queues.len(), synced: state.index.len(), unsynced }
     }
 
@@ -130,7 +140,9 @@ impl Hub {
         let state = self.state();
         let synced = state.index.watchers().map(|watcher| WatcherStatus { watcher, lags_at: None });
         let lagging = state.queues.values().flat_map(|queue| queue.lagging_from(0, usize::MAX));
+        let suspended = state.queues.values().flat_map(|queue| queue.suspended());
         let lagging = lagging
+            .chain(suspended.map(|it| it.position))
             .map(|lagging| WatcherStatus { watcher: lagging.watcher, lags_at: Some(lagging.next) });
         let mut all: Vec<WatcherStatus> = synced.chain(lagging).collect();
         all.sort_by_key(|watching| watching.watcher.id);
@@ -185,21 +197,42 @@ impl Hub {
         }
     }
 
-    /// Cancels the watchers for whose user and keys `check` fails. The applier calls this after a change of
-    /// permissions, and before it publishes a later revision.
+    /// Suspends the watchers for whose user and keys `check` fails, and resumes the others. The applier calls this
+    /// after a change of permissions, and before it publishes a later revision.
     pub fn revoke(&self, check: impl Fn(Option<&str>, &KeyRange) -> Result<(), Error>) {
         let mut state = self.state();
         state.revocations += 1;
+        let refusal = |state: &State, watcher: &Watcher| {
+            let (user, range) = (state.users.get(&watcher.id.stream), &watcher.interest.range);
+            let needs_login =
+                user.is_some_and(|it| it.is_logged_out) && check(None, range).is_err();
+            let refusal = check(user.map(|it| &*it.name), range).err();
+            refusal.or(needs_login.then_some(Error::InvalidAuthToken))
+        };
+        for suspended in Vec::from_iter(state.queues.values().flat_map(|queue| queue.suspended())) {
+            let id = suspended.position.watcher.id;
+            if let Some(reason) = refusal(&state, &suspended.position.watcher) {
+                state.queue(id).suspend(Suspended { reason, ..suspended });
+            } else {
+                state.queue(id).unsuspend(id.watch);
+                state.resume(suspended.position.watcher, suspended.position.next);
+            }
+        }
         let lagging = state.queues.values().flat_map(|queue| queue.lagging_from(0, usize::MAX));
-        let all = state.index.watchers().chain(lagging.map(|lagging| lagging.watcher));
-        let refused = all.filter_map(|watcher| {
-            let user = state.users.get(&watcher.id.stream).map(String::as_str);
-            Some((watcher.id, check(user, &watcher.interest.range).err()?))
-        });
+        let active = state.index.watchers().chain(lagging.map(|lagging| lagging.watcher));
+        let refused = active.filter_map(|watcher| Some((watcher.id, refusal(&state, &watcher)?)));
         for (id, reason) in refused.collect::<Vec<_>>() {
-            state.index.remove(id);
-            state.queue(id).unlag(id.watch);
-            state.queue(id).revoke(id.watch, state.revision, reason);
+            let position = state.take(id).expect("the watcher is synced or lags");
+            state.queue(id).suspend(Suspended { position, reason, since: state.revocations });
+        }
+    }
+
+    /// From the next [`Self::revoke`] on, the open streams of these users may read only what everybody may read.
+    pub fn log_out(&self, is_gone: impl Fn(&str) -> bool) {
+        let mut state = self.state();
+        state.revocations += 1;
+        for user in state.users.values_mut() {
+            user.is_logged_out |= is_gone(&user.name);
         }
     }
 
@@ -234,6 +267,7 @@ impl Hub {
             if revocations != state.revocations {
                 return Err(Error::AuthOldRevision);
             }
+            let user = user.map(|name| User { name, is_logged_out: false });
             state.users.extend(user.map(|user| (watcher.id.stream, user)));
         }
         let (revision, watch_id) = (state.revision, watcher.id.watch);
@@ -246,16 +280,13 @@ impl Hub {
     /// Cancels a watcher. Its `canceled` response is queued after all its other messages.
     pub(super) fn cancel(&self, id: WatcherId) {
         let mut state = self.state();
-        if state.queue(id).forget_revoked(id.watch) {
-            return;
-        }
         let revision = state.revision;
-        state.index.remove(id);
-        state.queue(id).unlag(id.watch);
+        state.take(id);
+        state.queue(id).unsuspend(id.watch);
         state.queue(id).push(Output::Canceled { watch_id: id.watch, revision });
     }
 
-    /// Ends a lagging watcher whose next revision is compacted. Returns false if the applier has just revoked it.
+    /// Ends a lagging watcher whose next revision is compacted. Returns false if the applier has just suspended it.
     pub(super) fn end_compacted(&self, id: WatcherId, compact_revision: i64) -> bool {
         let state = self.state();
         let was_lagging = state.queue(id).unlag(id.watch).is_some();
@@ -272,17 +303,27 @@ impl Hub {
         let state = self.state();
         let revision = state.revision;
         let lags = match watch_id {
-            NO_WATCHER => queue.lagging_count() > 0,
-            watch_id => queue.is_lagging(watch_id),
+            NO_WATCHER => queue.lagging_count() + queue.suspended_count() > 0,
+            watch_id => queue.is_lagging(watch_id) || queue.is_suspended(watch_id),
         };
         if lags {
             return Promise::Later;
         }
-        if latest_start > revision || queue.is_revoked(watch_id) {
+        if latest_start > revision {
             return Promise::Never;
         }
         queue.push(Output::Progress { watch_id, revision });
         Promise::Given
+    }
+
+    /// Tells each suspended watcher up to which revision it has all events.
+    pub(super) fn promise_to_suspended(&self, queue: &Queue) {
+        let _state = self.state();
+        for Suspended { position: Lagging { watcher, next }, .. } in queue.suspended() {
+            if next > watcher.interest.start_revision {
+                queue.push(Output::Progress { watch_id: watcher.id.watch, revision: next - 1 });
+            }
+        }
     }
 
     /// Queues past events for lagging watchers, and marks the watchers that have caught up as synced. Both happen under
@@ -291,7 +332,7 @@ impl Hub {
         let mut state = self.state();
         for (lagging, delivery) in caught_up {
             let queue = Arc::clone(state.queue(lagging.watcher.id));
-            if queue.is_revoked(lagging.watcher.id.watch) {
+            if queue.is_suspended(lagging.watcher.id.watch) {
                 continue;
             }
             let known = queue.unlag(lagging.watcher.id.watch);
@@ -312,15 +353,23 @@ impl Hub {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Promise {
     Given,
-    /// A watcher lags, so the notification must wait.
+    /// A watcher lags or is suspended, so the notification must wait.
     Later,
-    /// A watcher has lost its permission, or starts at a future revision. etcd does not answer in the latter case.
+    /// A watcher starts at a future revision. etcd does not answer then.
     Never,
 }
 
 impl State {
     fn queue(&self, id: WatcherId) -> &Arc<Queue> {
         self.queues.get(&id.stream).expect("a stream is known as long as it has watchers")
+    }
+
+    /// Removes a synced or lagging watcher, and returns where it would have to resume.
+    fn take(&mut self, id: WatcherId) -> Option<Lagging> {
+        let Some(Synced { watcher, from }) = self.index.remove(id) else {
+            return self.queue(id).unlag(id.watch);
+        };
+        Some(Lagging { watcher, next: from.max(self.revision + 1) })
     }
 
     /// Resumes a watcher at revision `next`: as synced if `next` is not published yet, otherwise as lagging.

@@ -19,8 +19,8 @@
 //! The events of one revision for a watcher are added to a queue together or not at all. They are sent in one response,
 //! unless the client requested fragments.
 //!
-//! After a change of permissions, the applier [revokes](Hub::revoke) the watchers that are no longer allowed. They get
-//! no event of a later revision.
+//! After a change of permissions, the applier [suspends](Hub::revoke) the watchers that are no longer allowed. They get
+//! nothing more. If the permission returns within a grace period, they catch up like lagging watchers.
 //!
 //! # Limits
 //!
@@ -47,6 +47,7 @@ mod roster;
 mod service;
 mod session;
 mod subscription;
+mod suspension;
 mod sync;
 mod watcher;
 

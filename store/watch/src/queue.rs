@@ -94,7 +94,16 @@ pub(super) struct Lagging {
     pub(super) next: i64,
 }
 
-/// The messages that wait for the client of one stream, and the lagging watchers of this stream.
+/// A watcher whose user may not read its keys. It gets nothing, but keeps its next revision.
+#[derive(Debug, Clone)]
+pub(super) struct Suspended {
+    pub(super) position: Lagging,
+    pub(super) reason: Error,
+    /// The number of the change of permissions that suspended the watcher.
+    pub(super) since: u64,
+}
+
+/// The messages that wait for the client of one stream, and the watchers of this stream that are not synced.
 ///
 /// `bytes_max` is a soft limit: it is checked before a published revision is queued and before a history read starts,
 /// so the added events may exceed it.
@@ -102,7 +111,7 @@ pub(super) struct Lagging {
 pub(super) struct Queue {
     bytes_max: usize,
     state: Mutex<State>,
-    /// Notified when a message is added or a watcher starts to lag.
+    /// Notified when a message is added, or a watcher starts to lag, is suspended or resumes.
     pub(super) changed: Notify,
 }
 
@@ -115,12 +124,7 @@ struct State {
     /// Number of messages that are not events.
     control_count: usize,
     lagging: BTreeMap<i64, Lagging>,
-    /// The number of messages that have left the queue.
-    popped_count: u64,
-    /// The watchers that lost their permission and whose `Canceled` message is still queued. Each has the position of
-    /// that message in the stream, counted from 1, because the queue may also hold the cancellation of an earlier
-    /// watcher with the same id.
-    revoked: BTreeMap<i64, (u64, Error)>,
+    suspended: BTreeMap<i64, Suspended>,
 }
 
 impl State {
@@ -195,33 +199,31 @@ impl Queue {
         self.state().lagging.remove(&watch_id)
     }
 
-    pub(super) fn revoke(&self, watch_id: i64, revision: i64, reason: Error) {
-        let mut state = self.state();
-        assert!(
-            !state.lagging.contains_key(&watch_id),
-            "the revoked watcher {watch_id} still lags"
-        );
-        state.push(Output::Canceled { watch_id, revision });
-        let position = state.popped_count + state.outputs.len() as u64;
-        state.revoked.insert(watch_id, (position, reason));
+    pub(super) fn suspend(&self, suspended: Suspended) {
+        let (mut state, id) = (self.state(), suspended.position.watcher.id.watch);
+        assert!(!state.lagging.contains_key(&id), "the suspended watcher {id} still lags");
+        state.suspended.insert(id, suspended);
         drop(state);
         self.changed.notify_one();
     }
 
-    pub(super) fn is_revoked(&self, watch_id: i64) -> bool {
-        self.state().revoked.contains_key(&watch_id)
+    /// Returns `None` if the watcher was not suspended.
+    pub(super) fn unsuspend(&self, watch_id: i64) -> Option<Suspended> {
+        let suspended = self.state().suspended.remove(&watch_id)?;
+        self.changed.notify_one();
+        Some(suspended)
     }
 
-    /// Returns whether the watcher was revoked.
-    pub(super) fn forget_revoked(&self, watch_id: i64) -> bool {
-        self.state().revoked.remove(&watch_id).is_some()
+    pub(super) fn suspended(&self) -> Vec<Suspended> {
+        self.state().suspended.values().cloned().collect()
     }
 
-    /// Forgets a revoked watcher and returns the reason, if its `Canceled` message has left the queue.
-    pub(super) fn take_revoked(&self, watch_id: i64) -> Option<Error> {
-        let mut state = self.state();
-        state.revoked.get(&watch_id).filter(|(position, _)| *position <= state.popped_count)?;
-        state.revoked.remove(&watch_id).map(|(_, reason)| reason)
+    pub(super) fn suspended_count(&self) -> usize {
+        self.state().suspended.len()
+    }
+
+    pub(super) fn is_suspended(&self, watch_id: i64) -> bool {
+        self.state().suspended.contains_key(&watch_id)
     }
 
     pub(super) fn is_lagging(&self, watch_id: i64) -> bool {
@@ -247,7 +249,6 @@ impl Queue {
     pub(super) fn pop(&self) -> Option<Output> {
         let mut state = self.state();
         let output = state.outputs.pop_front()?;
-        state.popped_count += 1;
         state.bytes -= output.bytes();
         let bytes = state.bytes;
         state.charge.set(bytes);

@@ -52,6 +52,11 @@ pub trait Member: Send + Sync + 'static {
     fn user(&self, _metadata: &MetadataMap) -> BoxFuture<'static, Option<String>> {
         Box::pin(std::future::ready(None))
     }
+
+    /// A watcher waits at least this long for the return of its permission, and at most twice as long.
+    fn grace_period(&self) -> Duration {
+        Duration::from_secs(30)
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

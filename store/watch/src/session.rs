@@ -14,7 +14,7 @@ use detcd_machine::Revision;
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use futures_util::future::BoxFuture;
-use futures_util::{Stream, StreamExt};
+use futures_util::{FutureExt, Stream, StreamExt};
 use tokio::sync::mpsc;
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
@@ -56,6 +56,10 @@ pub(super) struct Session<R> {
     kept: Charge,
     /// Whether any watcher has asked for previous values.
     wants_previous: bool,
+    /// Runs while watchers are suspended. Yields the number of the last change of permissions before it began.
+    grace_period: Option<BoxFuture<'static, u64>>,
+    /// The stream ends for this reason when its queue is empty.
+    refusal: Option<Error>,
 }
 
 type Responses = mpsc::Sender<Group>;
@@ -74,6 +78,8 @@ impl<R: Runtime> Session<R> {
             watchers: account.call(0),
             kept: Charge::default(),
             wants_previous: false,
+            grace_period: None,
+            refusal: None,
             account,
         }
     }
@@ -92,6 +98,7 @@ impl<R: Runtime> Session<R> {
         let mut tick: Option<BoxFuture<'static, ()>> = None;
         let mut requests_open = true;
         loop {
+            self.follow_permissions(0)?;
             if reading.is_none() {
                 reading = self.subscription.next_reading().map(|next| self.read(next));
             }
@@ -102,7 +109,9 @@ impl<R: Runtime> Session<R> {
             if tick.is_none() && self.subscription.wants_ticks() {
                 tick = Some(Box::pin(R::sleep(self.service.options.interval::<R>())));
             }
-            let accepts = requests_open && self.subscription.control_count() < CONTROL_COUNT_MAX;
+            let accepts = requests_open
+                && self.refusal.is_none()
+                && self.subscription.control_count() < CONTROL_COUNT_MAX;
             let sends = !self.subscription.is_quiet();
             // Branches are polled in order. The busiest come last, so that they do not starve the others.
             tokio::select! {
@@ -111,6 +120,10 @@ impl<R: Runtime> Session<R> {
                 () = finished(&mut tick) => {
                     tick = None;
                     self.subscription.tick();
+                }
+                overdue = finished(&mut self.grace_period) => {
+                    self.grace_period = None;
+                    self.follow_permissions(overdue)?;
                 }
                 request = requests.next(), if accepts => match request {
                     Some(request) => self.accept(request.map_err(broken)?).await,
@@ -127,6 +140,27 @@ impl<R: Runtime> Session<R> {
                 }
                 () = self.subscription.changed() => {}
             }
+        }
+    }
+
+    /// Reacts to the watchers that the applier has suspended or resumed.
+    fn follow_permissions(&mut self, overdue: u64) -> Result<(), Status> {
+        self.subscription.retry_progress();
+        if self.subscription.queue.suspended_count() == 0 {
+            self.grace_period = None;
+        } else if self.refusal.is_none() {
+            self.refusal = self.subscription.review_suspended(overdue).err();
+            self.grace_period.get_or_insert_with(|| {
+                let change = self.service.hub.revocations();
+                R::sleep(self.service.member.grace_period()).map(move |()| change).boxed()
+            });
+        }
+        match self.refusal.filter(|_| self.subscription.is_quiet()) {
+            // Go's client and jetcd resume their watches after this code.
+            Some(reason) => {
+                Err(Status::unavailable(format!("{reason}; log in again, and resume the watch")))
+            }
+            None => Ok(()),
         }
     }
 
@@ -178,7 +212,7 @@ impl<R: Runtime> Session<R> {
         Err(Error::AuthOldRevision.with_code_in_text())
     }
 
-    async fn permit(&self, request: &WatchCreateRequest) -> Result<Permit, Error> {
+    async fn permit(&mut self, request: &WatchCreateRequest) -> Result<Permit, Error> {
         let key = match request.key.is_empty() {
             true => Bytes::from_static(&[0]),
             false => request.key.clone(),
@@ -218,7 +252,7 @@ impl<R: Runtime> Session<R> {
         let mut group: Vec<WatchResponse> = Vec::with_capacity(count);
         let (mut bytes, mut events, mut charge) = (0, 0, self.account.response(0));
         for _ in 0..count {
-            let Some(output) = self.subscription.pop() else { break };
+            let Some((output, revoked)) = self.subscription.pop_with_reason() else { break };
             bytes += output.bytes();
             let (needed, fragmented) = match &output {
                 Output::Events(delivery) => (
@@ -230,7 +264,6 @@ impl<R: Runtime> Session<R> {
             charge.set(bytes);
             let previous = self.previous(needed).await?;
             bytes += previous.values().map(|kv| kv.key.len() + kv.value.len()).sum::<usize>();
-            let revoked = self.subscription.end_revoked(&output);
             let mut response = response(header, output, &previous);
             if let Some(reason) = revoked {
                 response.cancel_reason = reason.with_code_in_text();
@@ -250,7 +283,7 @@ impl<R: Runtime> Session<R> {
         Ok(Box::new((group, charge)))
     }
 
-    async fn previous(&self, needed: Vec<Revision>) -> Result<Previous, Status> {
+    async fn previous(&mut self, needed: Vec<Revision>) -> Result<Previous, Status> {
         if needed.is_empty() {
             return Ok(Previous::new());
         }

@@ -1,6 +1,6 @@
 //! Manages the watchers of one client stream, and decides what the client gets next.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use detcd_api::Error;
@@ -34,8 +34,12 @@ pub struct Subscription {
     pub(super) turn: i64,
     /// A batch that filled the queue before all watchers had it. The reading names the next watcher that needs it.
     pub(super) kept: Option<(Reading, Batch)>,
+    /// The client would resume no watcher before this revision.
+    pub(super) earliest_start: i64,
     /// Whether a requested progress notification is deferred because a watcher lags.
     progress_awaited: bool,
+    /// The reason of each queued [`Output::Canceled`]; `None` if the client has asked for it.
+    cancel_reasons: VecDeque<Option<Error>>,
 }
 
 impl Subscription {
@@ -49,7 +53,9 @@ impl Subscription {
             next_id: 0,
             turn: 0,
             kept: None,
+            earliest_start: i64::MAX,
             progress_awaited: false,
+            cancel_reasons: VecDeque::new(),
         }
     }
 
@@ -73,6 +79,8 @@ impl Subscription {
             return Err(Error::DuplicateWatchId);
         }
         let id = WatcherId { stream: self.stream, watch: watch_id };
+        let start = Some(interest.start_revision).filter(|start| *start != 0);
+        self.earliest_start = self.earliest_start.min(start.unwrap_or_else(|| self.hub.revision()));
         let watcher = Arc::new(Watcher { id, interest });
         self.hub.start(Arc::clone(&watcher), permit)?;
         self.watchers.insert(watcher);
@@ -99,7 +107,12 @@ impl Subscription {
     /// Cancels a watcher and frees its id, even if a compaction has already ended the watcher. An unknown id gets no
     /// response.
     pub fn cancel(&mut self, watch_id: i64) {
+        self.cancel_for(watch_id, None);
+    }
+
+    pub(super) fn cancel_for(&mut self, watch_id: i64, reason: Option<Error>) {
         if self.watchers.remove(watch_id) || self.ended.remove(&watch_id) {
+            self.cancel_reasons.push_back(reason);
             self.hub.cancel(WatcherId { stream: self.stream, watch: watch_id });
             self.retry_progress();
         }
@@ -139,20 +152,18 @@ impl Subscription {
     }
 
     pub fn pop(&mut self) -> Option<Output> {
-        let output = self.queue.pop()?;
-        if let Output::Events(delivery) = &output {
-            self.watchers.told(delivery.watcher.id.watch);
-        }
-        Some(output)
+        Some(self.pop_with_reason()?.0)
     }
 
-    /// If `output` ends a watcher that has lost its permission, frees the id and returns the reason.
-    pub(super) fn end_revoked(&mut self, output: &Output) -> Option<Error> {
-        let Output::Canceled { watch_id, .. } = *output else { return None };
-        let reason = self.queue.take_revoked(watch_id)?;
-        self.watchers.remove(watch_id);
-        self.retry_progress();
-        Some(reason)
+    /// Also returns the reason if the message ends a watcher that has lost its permission.
+    pub(super) fn pop_with_reason(&mut self) -> Option<(Output, Option<Error>)> {
+        let (output, mut reason) = (self.queue.pop()?, None);
+        match &output {
+            Output::Events(delivery) => self.watchers.told(delivery.watcher.id.watch),
+            Output::Canceled { .. } => reason = self.cancel_reasons.pop_front().flatten(),
+            _ => {}
+        }
+        Some((output, reason))
     }
 
     /// Whether the queue is empty.

@@ -69,8 +69,11 @@ async fn a_deleted_user_loses_shared_watches_and_cached_reads() {
     until_own_metric(&proxy, "watchers_coalescing", 1).await;
     auth.user_delete(root.request(AuthUserDeleteRequest { name: "guest".into() })).await.unwrap();
     assert_eq!(guest.cached().await.unwrap_err().code(), Code::Unauthenticated);
+    root.put("a", "secret").await.unwrap();
+    auth.user_add(root.request(AuthUserAddRequest::new("guest", "other"))).await.unwrap();
+    let grant = AuthUserGrantRoleRequest { user: "guest".into(), role: "root".into() };
+    auth.user_grant_role(root.request(grant)).await.unwrap();
     for mut watch in watches {
-        let ended = watch.next().await.unwrap();
-        assert!(ended.canceled && ended.cancel_reason.contains("permission denied"), "{ended:?}");
+        assert_eq!(watch.next().await.unwrap_err().code(), Code::Unavailable);
     }
 }

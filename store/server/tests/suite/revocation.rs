@@ -1,4 +1,4 @@
-//! Tests that streams end when their user loses the permission. The calls go through the JSON gateway.
+//! Tests what streams get while their user has no permission. The calls go through the JSON gateway.
 
 use serde_json::{Value, json};
 
@@ -60,45 +60,71 @@ async fn has_event(watch: &mut Answer) -> bool {
     watch.line().await.unwrap()["result"]["events"].is_array()
 }
 
+/// The message of an error after which clients log in again.
 async fn reason(watch: &mut Answer) -> String {
     let line = watch.line().await.unwrap();
-    line["result"]["cancel_reason"].as_str().unwrap_or_else(|| panic!("{line}")).to_owned()
+    assert_eq!(line["error"]["code"], 14, "{line}");
+    line["error"]["message"].as_str().unwrap().to_owned()
 }
 
-#[tokio::test]
-async fn each_way_to_lose_the_permission_ends_watches_and_observers() {
-    for (path, change) in [
-        ("auth/user/delete", json!({ "name": "ann" })),
+/// Returns the member, root's token, and a watch and an observer of `ann`.
+async fn watching() -> (Member, String, Answer, Answer) {
+    let member = prepared().await;
+    call(&member, None, "auth/enable", json!({})).await;
+    let (root, ann) = (log_in(&member, "root").await, log_in(&member, "ann").await);
+    let mut watch = watch(&member, Some(&ann)).await;
+    put(&member, &root).await;
+    assert!(has_event(&mut watch).await);
+    let election = json!({ "name": ELECTION });
+    let mut observer = send(&member, Some(&ann), "election/observe", &election).await;
+    assert!(observer.line().await.unwrap()["result"]["kv"].is_object());
+    (member, root, watch, observer)
+}
+
+fn losses() -> [(&'static str, Value); 4] {
+    [
         ("auth/user/revoke", json!({ "name": "ann", "role": "r" })),
         ("auth/role/delete", json!({ "role": "r" })),
         ("auth/role/revoke", json!({ "role": "r", "key": FIRST, "range_end": END })),
         ("auth/role/grant", permission("WRITE")),
-    ] {
-        let member = &prepared().await;
-        call(member, None, "auth/enable", json!({})).await;
-        let (root, ann) = (log_in(member, "root").await, log_in(member, "ann").await);
-        let (mut kept, mut lost) =
-            (watch(member, Some(&root)).await, watch(member, Some(&ann)).await);
-        call(member, Some(&root), "auth/role/grant", permission("READWRITE")).await;
-        put(member, &root).await;
-        assert!(has_event(&mut kept).await && has_event(&mut lost).await);
-        let election = json!({ "name": ELECTION });
-        let mut observer = send(member, Some(&ann), "election/observe", &election).await;
-        assert!(observer.line().await.unwrap()["result"]["kv"].is_object());
+    ]
+}
 
-        call(member, Some(&root), path, change).await;
-        put(member, &root).await;
-        assert!(reason(&mut lost).await.ends_with("permission denied"), "{path}");
-        assert!(observer.line().await.unwrap()["error"].is_object(), "{path}");
-        assert!(has_event(&mut kept).await, "{path}");
+#[tokio::test]
+async fn a_watch_continues_without_a_gap_when_its_permission_returns() {
+    for (path, change) in losses() {
+        let (member, root, mut watch, _) = watching().await;
+        call(&member, Some(&root), path, change).await;
+        put(&member, &root).await;
+        call(&member, Some(&root), "auth/user/grant", json!({ "user": "ann", "role": "root" }))
+            .await;
+        assert!(has_event(&mut watch).await, "{path}");
     }
 }
 
 #[tokio::test]
-async fn enabling_authentication_ends_watches_without_a_user() {
+async fn streams_get_nothing_without_a_permission_nor_from_a_new_user_of_their_name() {
+    for loss in losses().map(Some).into_iter().chain([None]) {
+        let (member, root, mut watch, mut observer) = watching().await;
+        let replacement = [
+            ("auth/user/delete", json!({ "name": "ann" })),
+            ("auth/user/add", json!({ "name": "ann", "password": "p" })),
+            ("auth/user/grant", json!({ "user": "ann", "role": "root" })),
+        ];
+        for (path, change) in loss.into_iter().chain(replacement) {
+            call(&member, Some(&root), path, change).await;
+            put(&member, &root).await;
+        }
+        assert!(reason(&mut watch).await.contains("invalid auth token"));
+        assert!(observer.line().await.unwrap()["error"].is_object());
+    }
+}
+
+#[tokio::test]
+async fn enabling_authentication_makes_a_watch_without_a_user_log_in() {
     let member = &prepared().await;
     let mut anonymous = watch(member, None).await;
     call(member, None, "auth/enable", json!({})).await;
     put(member, &log_in(member, "root").await).await;
-    assert!(reason(&mut anonymous).await.ends_with("user name is empty"));
+    assert!(reason(&mut anonymous).await.contains("user name is empty"));
 }

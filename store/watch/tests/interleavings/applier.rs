@@ -30,16 +30,18 @@ impl Store {
     pub(crate) fn apply_entries(&self, hub: &Hub) {
         let advance = |by| self.revision.fetch_add(by, Ordering::SeqCst) + by;
         for _ in 0..ENTRIES {
-            match thread_rng().gen_range(0..8) {
+            match thread_rng().gen_range(0..10) {
                 0 => hub.reset(advance(2)),
                 1 | 2 => self.compacted.store(self.revision(), Ordering::SeqCst),
                 3 | 4 => hub.revoke(|_, _| Err(Error::PermissionDenied)),
+                5 | 6 => hub.revoke(|_, _| Ok(())),
                 _ => {
                     let revision = advance(1);
                     hub.publish(revision, &events_of(revision));
                 }
             }
         }
+        hub.revoke(|_, _| Ok(()));
     }
 }
 

@@ -44,11 +44,12 @@ impl Client {
     pub(crate) fn act(&mut self) {
         for _ in 0..ACTIONS {
             let id = thread_rng().gen_range(1..=2);
-            match thread_rng().gen_range(0..10) {
+            match thread_rng().gen_range(0..11) {
                 0..=2 => self.create(id, thread_rng().gen_range(0..=FIRST_REVISIONS)),
                 3 => self.cancel(id),
                 4 => self.subscription.request_progress(),
                 5..=7 => _ = self.catch_up(),
+                8 => self.end_grace_period(),
                 _ => _ = self.receive(),
             }
         }
@@ -82,6 +83,12 @@ impl Client {
         }
     }
 
+    /// The client learns only from the messages which ids have become free.
+    fn end_grace_period(&mut self) {
+        _ = self.subscription.review_suspended(u64::MAX);
+        while self.receive() {}
+    }
+
     fn catch_up(&mut self) -> bool {
         let Some(reading) = self.subscription.next_reading() else { return false };
         let read = self.store.events(reading.from, reading.to, 2, usize::MAX);
@@ -96,17 +103,17 @@ impl Client {
     }
 
     fn receive(&mut self) -> bool {
-        let Some(output) = self.subscription.pop() else { return false };
-        let reason = self.subscription.end_revoked(&output);
+        let Some((output, reason)) = self.subscription.pop_with_reason() else { return false };
         let id = match &output {
             Output::Created { watch_id, .. }
             | Output::Canceled { watch_id, .. }
             | Output::Compacted { watch_id, .. } => *watch_id,
             Output::Events(delivery) => delivery.watcher.id.watch,
-            Output::Progress { revision, .. } => {
+            Output::Progress { revision, watch_id: -1 } => {
                 self.check_progress(*revision);
                 return true;
             }
+            Output::Progress { watch_id, .. } => *watch_id,
             Output::Refused { .. } => unreachable!("the test refuses no watcher"),
         };
         let watches = self.watches.entry(id).or_default();
@@ -125,6 +132,11 @@ impl Client {
                 if next < *compact_revision =>
             {
                 Phase::Compacted
+            }
+            (Phase::Watching { next }, Output::Progress { revision, .. })
+                if revision + 1 == next =>
+            {
+                watch.phase
             }
             (phase, Output::Canceled { .. }) if watch.is_cancelled || phase != Phase::Compacted => {
                 assert_eq!(reason.is_none(), watch.is_cancelled, "{watch:?} ends with {reason:?}");

@@ -27,6 +27,8 @@ mod range;
 mod roster;
 #[path = "../../src/subscription.rs"]
 mod subscription;
+#[path = "../../src/suspension.rs"]
+mod suspension;
 #[path = "../../src/watcher.rs"]
 mod watcher;
 

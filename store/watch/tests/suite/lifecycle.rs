@@ -2,7 +2,7 @@
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::{WatchCreateRequest, WatchResponse};
-use detcd_watch::{Counts, Limits};
+use detcd_watch::Counts;
 use tonic::{Code, Status};
 
 use super::world::{World, everything, from, key, range, require_leader, revision, settle, words};
@@ -359,42 +359,4 @@ async fn stopped_history_ends_the_streams_that_need_it() {
     client.create(from(2, key("a")));
     assert!(client.next().await.created);
     assert_eq!(client.end().await.message(), "etcdserver: server stopped");
-}
-
-#[tokio::test]
-async fn revoked_watchers_end_after_their_queued_events_and_free_their_ids() {
-    let world = World::new();
-    world.put("a", "old");
-    let mut client = world.connect();
-    for (id, request) in [(1, key("a")), (2, key("b"))] {
-        client.create(with_id(id, request));
-        assert!(client.next().await.created);
-    }
-    let last = world.put("a", "allowed");
-    world.hub.revoke(
-        |_, range| if range.contains(b"a") { Err(Error::PermissionDenied) } else { Ok(()) },
-    );
-    world.put("a", "secret");
-    world.put("b", "allowed");
-    let rest = client.rest().await;
-    let seen: Vec<_> = rest.iter().map(|it| (it.watch_id, it.events.len(), it.canceled)).collect();
-    assert_eq!(seen, [(1, 1, false), (1, 0, true), (2, 1, false)]);
-    assert_eq!(rest[1].cancel_reason, Error::PermissionDenied.with_code_in_text());
-    assert_eq!(revision(&rest[1]), last);
-    client.create(with_id(1, key("c")));
-    assert!(!client.next().await.canceled);
-}
-
-#[tokio::test]
-async fn a_lagging_watcher_is_revoked_too() {
-    let world = World::with(Limits { queue_bytes_max: 1, ..Limits::default() });
-    let mut client = world.watch(key("a")).await;
-    world.put_each("a", &["queued", "missed"]);
-    assert_eq!(world.hub.counts().unsynced, 1);
-    world.hub.revoke(|_, _| Err(Error::PermissionDenied));
-    world.put("a", "secret");
-    let seen: Vec<_> =
-        client.rest().await.iter().map(|it| (it.events.len(), it.canceled)).collect();
-    assert_eq!(seen, [(1, false), (0, true)]);
-    assert_eq!(world.hub.counts(), Counts { streams: 1, synced: 0, unsynced: 0 });
 }

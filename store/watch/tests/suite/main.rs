@@ -8,5 +8,6 @@ mod history;
 mod lag;
 mod lifecycle;
 mod model;
+mod permissions;
 mod progress;
 mod world;

@@ -106,6 +106,7 @@ pub(crate) struct OneMember {
 #[derive(Default)]
 struct MemberState {
     leaderless: bool,
+    is_impatient: bool,
     refusal: Option<Error>,
     asked: Vec<(Vec<u8>, Vec<u8>)>,
 }
@@ -114,6 +115,10 @@ impl OneMember {
     pub(crate) fn lose_leader(&self) {
         self.state.lock().unwrap().leaderless = true;
         self.leader_lost.stop();
+    }
+
+    pub(crate) fn give_no_grace_period(&self) {
+        self.state.lock().unwrap().is_impatient = true;
     }
 
     pub(crate) fn refuse(&self, refusal: Error) {
@@ -133,6 +138,10 @@ impl Member for OneMember {
 
     fn fragment_bytes_max(&self) -> usize {
         513 << 10
+    }
+
+    fn grace_period(&self) -> Duration {
+        Duration::from_secs(if self.state.lock().unwrap().is_impatient { 0 } else { 3600 })
     }
 
     fn has_leader(&self) -> bool {

@@ -51,7 +51,18 @@ pub(super) struct Watch {
 }
 
 impl Watch {
-    pub(super) async fn ask(&mut self, request: RequestUnion) -> Option<WatchResponse> {
+    /// Whether the member answers a progress request before it refuses the next request.
+    pub(super) async fn progresses(&mut self) -> Option<bool> {
+        let progress = RequestUnion::ProgressRequest(WatchProgressRequest {});
+        self.requests.try_send(WatchRequest { request_union: Some(progress) }).ok()?;
+        let invalid = WatchCreateRequest { start_revision: -1, ..Default::default() };
+        let response = self.ask(RequestUnion::CreateRequest(invalid)).await?;
+        // A stream that is about to end tells each watcher its position.
+        let is_answer = !response.canceled && response.watch_id == -1;
+        (response.compact_revision == 0).then_some(is_answer || !response.events.is_empty())
+    }
+
+    async fn ask(&mut self, request: RequestUnion) -> Option<WatchResponse> {
         self.requests.try_send(WatchRequest { request_union: Some(request) }).ok()?;
         self.responses.message().await.ok()?
     }

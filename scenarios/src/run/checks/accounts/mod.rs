@@ -14,8 +14,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use detcd_api::authpb::permission::Type;
-use detcd_api::etcdserverpb::WatchProgressRequest;
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::{Client, Error};
 use jepsen_like::workload::{WINDOW_BYTES, World};
 use sim::cluster::Observed;
@@ -110,7 +108,7 @@ impl Check {
             self.root = Some(root);
             let checks = async {
                 if let Some((watch, root)) = watching {
-                    self.check_watch(watch, &root, change).await;
+                    self.check_watch(watch, &root).await;
                 }
                 let root = self.connect(&mut dice).await?;
                 self.check_account(&root, &mut dice).await?;
@@ -161,25 +159,14 @@ impl Check {
         self.compare(&format!("{change:?}"), answer, expected)
     }
 
-    /// A watch must end exactly if its user has lost the permission.
-    async fn check_watch(
-        &mut self,
-        (mut watch, span): (Watch, Span),
-        root: &Caller,
-        after: Change,
-    ) -> Option<()> {
+    /// A watch must pause exactly if its user has lost the permission.
+    async fn check_watch(&mut self, (mut watch, span): (Watch, Span), root: &Caller) -> Option<()> {
         root.users().await.ok()?;
-        let response = watch.ask(RequestUnion::ProgressRequest(WatchProgressRequest {})).await?;
-        // A snapshot may hide that the user was deleted, so a member may end the watch after a new password.
-        if response.canceled
-            && after == Change::SetPassword
-            && self.observed.snapshots_installed() > 0
-        {
-            return Some(());
-        }
-        let answer = match response.canceled {
-            true => Err((response.compact_revision == 0).then_some(Error::PermissionDenied)),
-            false => Ok(()),
+        let answer = match watch.progresses().await? {
+            true => Ok(()),
+            // After a snapshot, the watcher may lag, or need a new login.
+            false if self.observed.snapshots_installed() > 0 => return Some(()),
+            false => Err(Some(Error::PermissionDenied)),
         };
         self.compare(
             &format!("an open watch of {span:?}"),

@@ -8,10 +8,12 @@ use detcd_api::{Client, Error};
 use detcd_node::auth::{ACCEPTS_LOCAL_TOKEN, LOCAL_TOKEN_PREFIX};
 use detcd_node::grpc::Channel;
 use futures_util::{StreamExt, stream};
+use openraft_rt::AsyncRuntime;
+use sim::SimRuntime;
 use tonic::{Request, Status};
 
 use super::login::{Login, ROOT};
-use super::requests::{accepted, answer, next_message, refused};
+use super::requests::{accepted, answer, refused};
 use super::{Instructor, watches};
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
@@ -127,12 +129,18 @@ impl Instructor {
         require(found.first().is_some_and(|kv| kv.value == SECRET), || {
             format!("member {member} reads {found:?} after it has caught up")
         })?;
-        let next = accepted("a watch", next_message(&mut events).await)?.unwrap_or_default();
+        if !matches!(lockout, Lockout::ChangePassword | Lockout::ReplaceUser) {
+            SimRuntime::sleep(watches::GRACE_PERIOD).await;
+        }
+        let next = watches::after_progress(&mut events).await;
         // A new password leaves the permission. In a snapshot, it looks like a replaced user.
-        let is_right = match lockout {
-            Lockout::ChangePassword if snapshots() > snapshots_before => true,
-            Lockout::ChangePassword => !next.events.is_empty() || next.compact_revision > 0,
-            _ => next.canceled && next.events.is_empty(),
+        let is_permitted = lockout == Lockout::ChangePassword;
+        let is_right = match &next {
+            Ok(Some(next)) => next.compact_revision > 0 || is_permitted && !next.events.is_empty(),
+            Ok(None) => false,
+            Err(status) => {
+                watches::asks_for_login(status) && (!is_permitted || snapshots() > snapshots_before)
+            }
         };
         require(is_right, || format!("after {lockout:?}, the user's watch gets {next:?}"))?;
         if matches!(lockout, Lockout::ChangePassword | Lockout::DeleteUser | Lockout::ReplaceUser) {

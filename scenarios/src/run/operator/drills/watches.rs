@@ -1,5 +1,7 @@
 //! Opens and reads the watches of drills.
 
+use std::time::Duration;
+
 use detcd_api::Client;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::*;
@@ -7,7 +9,7 @@ use detcd_node::grpc::Channel;
 use futures_util::{StreamExt, stream};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::UnboundedReceiverStream;
-use tonic::{Request, Streaming};
+use tonic::{Code, Request, Status, Streaming};
 
 use super::login::Login;
 use super::requests::{accepted, answer, next_message};
@@ -15,6 +17,9 @@ use crate::run::operator::mistakes::{Checked, Trouble};
 
 /// The watch id in the answer to a progress request.
 pub(super) const WHOLE_STREAM: i64 = -1;
+
+/// How long a watcher waits for the return of its permission.
+pub(super) const GRACE_PERIOD: Duration = Duration::from_secs(30);
 
 /// Returns a confirmed watch.
 pub(super) async fn watch(
@@ -30,6 +35,23 @@ pub(super) async fn watch(
 pub(super) async fn next(events: &mut Streaming<WatchResponse>) -> Checked<WatchResponse> {
     let next = next_message(events).await;
     Ok(accepted("a watch", next)?.unwrap_or_default())
+}
+
+/// Whether a stream has ended so that its client logs in again.
+pub(super) fn asks_for_login(status: &Status) -> bool {
+    status.code() == Code::Unavailable && status.message().contains("log in again")
+}
+
+/// Reads up to the next events, cancellation or error.
+pub(super) async fn after_progress(
+    events: &mut Streaming<WatchResponse>,
+) -> Result<Option<WatchResponse>, Status> {
+    loop {
+        match next_message(events).await? {
+            Some(progress) if progress.events.is_empty() && !progress.canceled => {}
+            other => return Ok(other),
+        }
+    }
 }
 
 /// A watch stream that takes further requests.

@@ -11,7 +11,7 @@ use sim::SimRuntime;
 use super::{Experiment, Lab, settings, wait};
 use crate::run::operator::drills::login::{Login, enable_auth};
 use crate::run::operator::drills::requests::succeed;
-use crate::run::operator::drills::watches::{Conversation, WHOLE_STREAM};
+use crate::run::operator::drills::watches::{Conversation, GRACE_PERIOD, WHOLE_STREAM};
 use crate::run::operator::mistakes::{Checked, require};
 
 pub(super) const EXPERIMENT: Experiment = Experiment {
@@ -111,6 +111,9 @@ async fn round(
             }
         }
     }
+    if endings.contains(&Ending::Revoke) {
+        SimRuntime::sleep(GRACE_PERIOD).await;
+    }
     // The member must answer the progress request without a further request.
     while responses.iter().all(|response| response.watch_id != WHOLE_STREAM) {
         responses.push(stream.next().await?);
@@ -175,6 +178,7 @@ async fn unread_stream(mut lab: Lab) -> Checked {
     }
     revoke(&root, "secret").await?;
     root.change("Put", PutRequest::new("secret", "")).await?;
+    SimRuntime::sleep(GRACE_PERIOD).await;
     wait(1_000).await;
     let mut responses = stream.until_progress().await?;
     responses.retain(|response| response.watch_id == 1);

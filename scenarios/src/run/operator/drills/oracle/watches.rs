@@ -8,7 +8,7 @@ use detcd_api::etcdserverpb::{
     WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
 };
 use jepsen_like::workload::convert;
-use openraft_rt::AsyncRuntime;
+use openraft_rt::{AsyncRuntime, Instant};
 use sim::SimRuntime;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::UnboundedReceiverStream;
@@ -17,7 +17,9 @@ use tonic::{Request, Streaming};
 use super::examiner::{Caller, Examiner};
 use crate::oracle::{Due, Oracle, Watcher};
 use crate::run::operator::drills::requests::{accepted, answer, next_message};
-use crate::run::operator::drills::watches::WHOLE_STREAM;
+use crate::run::operator::drills::watches::{
+    GRACE_PERIOD, WHOLE_STREAM, after_progress, asks_for_login,
+};
 use crate::run::operator::drills::{PATIENCE, POLL};
 use crate::run::operator::mistakes::{Checked, Trouble};
 
@@ -30,6 +32,7 @@ pub(super) struct Watch {
     watcher: Watcher,
     /// Whether the watcher starts at a future revision.
     is_early: bool,
+    suspended_at: Option<<SimRuntime as AsyncRuntime>::Instant>,
     requests: mpsc::UnboundedSender<WatchRequest>,
     responses: Streaming<WatchResponse>,
 }
@@ -66,7 +69,7 @@ impl Examiner {
             http::Uri::from_static("http://member"),
         );
         let responses = accepted("a watch", answer(client.watch().watch(request)).await)?;
-        let mut watch = Watch { watcher, is_early: false, requests, responses };
+        let mut watch = Watch { watcher, is_early: false, suspended_at: None, requests, responses };
         let first = watch.next().await?;
         let exists = self.oracle.check_creation(&watch.watcher, &first);
         if exists.map_err(|problem| watch.violation(&problem))?
@@ -80,6 +83,10 @@ impl Examiner {
 
     pub(super) async fn read_watches(&mut self) -> Checked {
         for mut watch in std::mem::take(&mut self.watches) {
+            if watch.suspended_at.is_some_and(|it| it.elapsed() > GRACE_PERIOD / 2) {
+                // The oracle has no clock, so it cannot tell whether the grace period has ended.
+                continue;
+            }
             let due = self.oracle.due(&mut watch.watcher);
             if watch.is_early && due != Due::Nothing {
                 // As in etcd, a member ignores progress requests until it has reached the watcher's start.
@@ -112,8 +119,13 @@ impl Watch {
     /// Returns whether the watcher still exists.
     async fn receive(&mut self, due: Due, oracle: &Oracle) -> Checked<bool> {
         self.is_early = due == Due::Nothing;
-        if self.is_early {
-            return Ok(true);
+        self.suspended_at =
+            (due == Due::Suspension).then(|| self.suspended_at.unwrap_or_else(Instant::now));
+        match due {
+            Due::Nothing => return Ok(true),
+            Due::Suspension => return self.expect_silence().await.map(|()| true),
+            Due::Login => return self.expect_login().await.map(|()| false),
+            Due::Events(_) | Due::End { .. } => {}
         }
         let (mut events, mut waited) = (Vec::new(), Duration::ZERO);
         let given = loop {
@@ -143,6 +155,24 @@ impl Watch {
             return Err(self.violation(&format!("it gets {given:?} instead of {due:?}")));
         }
         Ok(matches!(due, Due::Events(_)))
+    }
+
+    /// The refusal of an invalid watcher follows all earlier messages.
+    async fn expect_silence(&mut self) -> Checked {
+        let _ = self
+            .requests
+            .send(WatchCreateRequest { start_revision: -1, ..Default::default() }.into());
+        match after_progress(&mut self.responses).await {
+            Ok(Some(refusal)) if refusal.created => Ok(()),
+            other => Err(self.violation(&format!("it gets {other:?} without a permission"))),
+        }
+    }
+
+    async fn expect_login(&mut self) -> Checked {
+        match after_progress(&mut self.responses).await {
+            Err(status) if asks_for_login(&status) => Ok(()),
+            other => Err(self.violation(&format!("it gets {other:?} without a login"))),
+        }
     }
 
     async fn next(&mut self) -> Checked<WatchResponse> {
