@@ -1,18 +1,17 @@
-//! The memory and the turns of one client.
+//! The account of one client, and its turns.
 
 use std::fmt;
-use std::future::pending;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::future::{Either, FutureExt as _, select};
-use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
+use tokio::sync::{Semaphore, SemaphorePermit};
 
-use crate::pool::{Charge, DRAINED_BYTES, Exhausted, Pool, Share};
+use crate::memory::Lines;
+use crate::pool::{Kind, Need, Share};
 use crate::turns::{Party, Ticket, Turn};
 use crate::{Reason, Shared, WRITE_BYTES, lock};
 
@@ -20,37 +19,45 @@ use crate::{Reason, Shared, WRITE_BYTES, lock};
 const WRITE_OVERHEAD_BYTES: usize = 3 << 10;
 /// The number of ranges that one connection collects at the same time.
 const RANGES_MAX: usize = 16;
-/// How often a waiting producer looks for memory that other connections have freed.
-const RECHECK: Duration = Duration::from_millis(100);
 /// A shorter wait is not reported.
 const NOTABLE_WAIT: Duration = Duration::from_millis(50);
-/// A connection has stalled if its client receives less than `STALL_BYTES` in this time.
-const STALL_TIME: Duration = Duration::from_secs(30);
-const STALL_BYTES: usize = 64 << 10;
+/// HTTP/2 lets a client send the smaller window before it knows the server's settings.
+const STREAM_WINDOW_BYTES_MIN: usize = 64 << 10;
+const STREAM_WINDOW_BYTES_MAX: usize = 1 << 20;
+/// The number of stream windows that fit into a budget.
+const WINDOWS: usize = 1024;
 
 /// Clones share the account. The default has no limits; it serves the member's own work.
 #[derive(Clone, Default)]
-pub struct Account(Option<Open>);
+pub struct Account(pub(crate) Option<Open>);
 
 #[derive(Clone)]
-struct Open {
-    connection: Arc<Connection>,
+pub(crate) struct Open {
+    pub(crate) connection: Arc<Connection>,
     user: Option<Arc<Party>>,
 }
 
-struct Connection {
-    budget: Arc<Shared>,
+pub(crate) struct Connection {
+    pub(crate) budget: Arc<Shared>,
     party: Arc<Party>,
-    calls: Arc<Share>,
-    responses: Arc<Share>,
-    results: Arc<Share>,
+    pub(crate) share: Arc<Share>,
+    pub(crate) lines: Lines,
     /// The size of the writes that wait for their turns.
-    backlog: Arc<Share>,
+    backlog_bytes: AtomicUsize,
     ranges: Semaphore,
-    /// Only the first producer in each line watches the memory, so that freed bytes wake few tasks.
-    replies: Mutex<()>,
-    streams: Mutex<()>,
-    sent_bytes: AtomicUsize,
+    stream_window_bytes: usize,
+    pub(crate) sent_bytes: AtomicUsize,
+    pub(crate) received_bytes: AtomicUsize,
+}
+
+/// Counts a write in its connection's backlog.
+struct WaitingWrite<'a>(&'a Connection, usize);
+
+impl Drop for WaitingWrite<'_> {
+    fn drop(&mut self) {
+        self.0.backlog_bytes.fetch_sub(self.1, SeqCst);
+        self.0.share.freed.notify_waiters();
+    }
 }
 
 impl fmt::Debug for Account {
@@ -63,14 +70,14 @@ impl Account {
     pub(crate) fn new(budget: Arc<Shared>, address: &str) -> Self {
         let connection = Connection {
             party: Party::new(address),
-            calls: Share::of(&budget.calls),
-            responses: Share::of(&budget.responses),
-            results: Share::of(&budget.results),
-            backlog: Share::of(&Pool::new(2 * WRITE_BYTES)),
+            share: Share::of(&budget.pool),
+            lines: Lines::default(),
+            backlog_bytes: AtomicUsize::new(0),
             ranges: Semaphore::new(RANGES_MAX),
-            replies: Mutex::default(),
-            streams: Mutex::default(),
+            stream_window_bytes: (budget.pool.capacity.bytes() / WINDOWS)
+                .clamp(STREAM_WINDOW_BYTES_MIN, STREAM_WINDOW_BYTES_MAX),
             sent_bytes: AtomicUsize::new(0),
+            received_bytes: AtomicUsize::new(0),
             budget,
         };
         Self(Some(Open { connection: Arc::new(connection), user: None }))
@@ -100,68 +107,13 @@ impl Account {
         }
     }
 
-    fn connection(&self) -> Option<&Connection> {
+    pub(crate) fn connection(&self) -> Option<&Connection> {
         self.0.as_ref().map(|open| &*open.connection)
     }
 
-    /// Charges for a new call, request or watcher.
-    pub fn admit(&self, bytes: usize) -> Result<Charge, Exhausted> {
-        self.admit_if(bytes, |it| it.calls.has_room() && !it.responses.is_overdrawn())
-    }
-
-    /// Like [`Self::admit`], for a call that must pass when the connection's other calls are refused.
-    pub fn admit_urgent(&self, bytes: usize) -> Result<Charge, Exhausted> {
-        self.admit_if(bytes, |it| !it.calls.is_overdrawn())
-    }
-
-    fn admit_if(&self, bytes: usize, fits: fn(&Connection) -> bool) -> Result<Charge, Exhausted> {
-        if self.connection().is_none_or(fits) {
-            return Ok(self.call(bytes));
-        }
-        self.report(Reason::Memory);
-        Err(Exhausted)
-    }
-
-    /// Charges for a call that is already admitted.
-    pub fn call(&self, bytes: usize) -> Charge {
-        self.connection().map(|it| it.calls.charge(bytes)).unwrap_or_default()
-    }
-
-    /// Charges for bytes that are freed as the client receives them.
-    pub fn response(&self, bytes: usize) -> Charge {
-        self.connection().map(|it| it.responses.charge(bytes)).unwrap_or_default()
-    }
-
-    /// An empty charge for the rows of a read.
-    pub fn result(&self) -> Charge {
-        self.connection().map(|it| it.results.charge(0)).unwrap_or_default()
-    }
-
-    /// Charges for a part of a response until the connection has written it.
-    pub fn until_sent(&self, data: Bytes) -> Bytes {
-        struct Charged {
-            data: Bytes,
-            _charge: Charge,
-        }
-        impl AsRef<[u8]> for Charged {
-            fn as_ref(&self) -> &[u8] {
-                &self.data
-            }
-        }
-        Bytes::from_owner(Charged { _charge: self.response(data.len()), data })
-    }
-
-    /// Waits for room, and charges for a response that is about to be read.
-    pub async fn reserve(&self, bytes: usize) -> Charge {
-        if let Some(open) = self.0.as_ref().filter(|it| !it.connection.responses.has_room()) {
-            let waiting = async {
-                let _first = open.connection.replies.lock().await;
-                open.room(Share::has_room).await;
-                self.response(bytes)
-            };
-            return Box::pin(waiting).await;
-        }
-        self.response(bytes)
+    /// The flow-control window for each stream of the connection. A request that waits for memory takes this much.
+    pub fn stream_window_bytes(&self) -> u32 {
+        self.connection().map_or(STREAM_WINDOW_BYTES_MAX, |it| it.stream_window_bytes) as u32
     }
 
     /// Waits until the connection may collect another range.
@@ -172,23 +124,7 @@ impl Account {
     /// Waits for the turn to read about `bytes`.
     pub async fn read_turn(&self, bytes: usize) -> Turn {
         let Some(open) = &self.0 else { return Turn::default() };
-        match open.connection.budget.reads.enter(&open.party().read_clock, 1, bytes) {
-            Ok(turn) => turn,
-            Err(ticket) => open.wait(ticket, Reason::Reads).await,
-        }
-    }
-
-    /// Like [`Self::read_turn`], but also waits for room. The caller charges for its response before the turn ends.
-    pub async fn stream_turn(&self, bytes: usize) -> Turn {
-        let Some(open) = &self.0 else { return Turn::default() };
-        let _first = open.connection.streams.lock().await;
-        loop {
-            open.room(Share::has_room_for_stream).await;
-            let turn = self.read_turn(bytes).await;
-            if open.connection.responses.has_room_for_stream() {
-                return turn;
-            }
-        }
+        open.read_turn(1, bytes).await
     }
 
     /// Waits for the turn of a write. `None` if the turn has not come within `patience`.
@@ -209,7 +145,8 @@ impl Account {
                 open.wait_to_write(enter()).await.of(write, Some(first))
             }),
         };
-        let _waiting = open.connection.backlog.charge(size);
+        open.connection.backlog_bytes.fetch_add(size, SeqCst);
+        let _waiting = WaitingWrite(&open.connection, size);
         if self.has_backlog() {
             open.report(Reason::Writes);
         }
@@ -219,9 +156,12 @@ impl Account {
         }
     }
 
-    /// Whether so many writes wait that reading more requests would only cost memory.
+    /// Whether so many writes or calls wait that reading more requests would only cost memory.
     pub fn has_backlog(&self) -> bool {
-        self.connection().is_some_and(|it| !it.backlog.has_room())
+        self.connection().is_some_and(|it| {
+            it.backlog_bytes.load(SeqCst) >= WRITE_BYTES
+                || !it.share.has_room(&[Kind::Calls], Need::Stream)
+        })
     }
 
     /// Waits until the backlog has ended. Returns false if `patience` ends first.
@@ -229,7 +169,7 @@ impl Account {
         let Some(connection) = self.connection() else { return true };
         let mut timeout = (connection.budget.sleep)(patience);
         loop {
-            let freed = pin!(connection.backlog.freed.notified());
+            let freed = pin!(connection.share.freed.notified());
             if !self.has_backlog() {
                 return true;
             }
@@ -245,23 +185,9 @@ impl Account {
         }
     }
 
-    /// Resolves when the connection should be closed: memory is scarce, and its client has stopped receiving.
-    pub async fn stalled(&self) {
-        let Some(Connection { budget, responses, results, sent_bytes, .. }) = self.connection()
-        else {
-            return pending().await;
-        };
-        let is_short = |share: &Share| share.used() > DRAINED_BYTES && !share.has_spare_room();
-        let holds_too_much = || is_short(responses) || responses.used() > 0 && is_short(results);
-        loop {
-            budget.pressure.notified().await;
-            if holds_too_much() {
-                sent_bytes.store(0, Relaxed);
-                (budget.sleep)(STALL_TIME).await;
-                if holds_too_much() && sent_bytes.load(Relaxed) < STALL_BYTES {
-                    return;
-                }
-            }
+    pub fn note_received(&self, bytes: usize) {
+        if let Some(connection) = self.connection() {
+            connection.received_bytes.fetch_add(bytes, Relaxed);
         }
     }
 }
@@ -271,10 +197,11 @@ impl Open {
         self.user.as_ref().unwrap_or(&self.connection.party)
     }
 
-    fn report(&self, reason: Reason) {
+    pub(crate) fn report(&self, reason: Reason) {
         let budget = &self.connection.budget;
         lock(&budget.slowed).note(&self.party().name, reason, (budget.now)());
         if reason == Reason::Memory {
+            budget.pool.refresh();
             budget.report_pressure();
         }
     }
@@ -295,20 +222,10 @@ impl Open {
         }
     }
 
-    async fn room(&self, has_room: fn(&Share) -> bool) {
-        let Connection { budget, responses, .. } = &*self.connection;
-        while !has_room(responses) {
-            let mut recheck = (budget.sleep)(RECHECK);
-            loop {
-                let freed = pin!(responses.freed.notified());
-                if has_room(responses) {
-                    return;
-                }
-                if let Either::Left(_) = select(&mut recheck, freed).await {
-                    break;
-                }
-            }
-            self.report(Reason::Memory);
+    pub(crate) async fn read_turn(&self, steps: usize, bytes: usize) -> Turn {
+        match self.connection.budget.reads.enter(&self.party().read_clock, steps, bytes) {
+            Ok(turn) => turn,
+            Err(ticket) => self.wait(ticket, Reason::Reads).await,
         }
     }
 }

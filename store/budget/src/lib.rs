@@ -1,19 +1,14 @@
 //! Shares the memory and the time of a member among its clients.
 //!
-//! Each connection has an [`Account`]. Memory comes from three pools, because their bytes are freed in different ways:
-//!
-//! | pool | content | without room |
-//! |---|---|---|
-//! | calls | requests in flight, open streams, watchers | a new call is refused |
-//! | responses | bytes that only wait for the client | the producer waits |
-//! | results | rows that a read has collected | the read drops its rows, or is refused |
-//!
-//! Only producers of responses wait for memory, and sending a response never does. So no cycle of waits can form.
+//! Each connection has an [`Account`], which is charged for the memory that its work holds. Without room, the work
+//! waits, or is done in parts. Only a new call is refused, because waiting would not save its memory.
 //!
 //! Writes and steps of long reads also take a [`Turn`]. Turns are shared by user, or else by connection.
 
 mod account;
+mod capacity;
 mod floods;
+mod memory;
 mod own_task;
 mod pool;
 mod slowed;
@@ -29,8 +24,9 @@ use futures_util::future::BoxFuture;
 use openraft_rt::Instant;
 use tokio::sync::Notify;
 
+use self::capacity::{Capacity, Measure};
 use self::floods::Floods;
-use self::pool::Pool;
+use self::pool::{INPUT, Kind, OUTPUT, Pool};
 use self::slowed::SlowedClients;
 use self::turns::{Party, Turns};
 
@@ -40,21 +36,30 @@ pub use self::pool::{Charge, Exhausted};
 pub use self::slowed::{Reason, Slowed};
 pub use self::turns::Turn;
 
+/// The flow-control window of a connection.
+///
+/// It is much larger than a stream's window for two reasons. First, unread streams must not block the other streams.
+/// Second, h2 closes a connection that buffers more than `window / 256` frames. With this size, even a stream's window
+/// full of the smallest messages needs less than half that many frames.
+pub const CONNECTION_WINDOW_BYTES: u32 = 128 << 20;
 /// The size of the writes in flight. A new client waits for at most this much work of others.
 const WRITE_BYTES: usize = 4 << 20;
 /// The number of steps of long reads that run at the same time.
 const READ_STEPS: usize = 4;
 /// Idle users are forgotten when the table has this size.
 const USERS_KEPT: usize = 1024;
+/// This many connections are accepted even without free memory.
+const CONNECTIONS_MIN: usize = 256;
+
+/// The runtime's clock. Hiding its type keeps the type parameter out of every guard.
+type Clock = Arc<dyn Fn() -> Duration + Send + Sync>;
 
 /// The resources of one member. Clones share them.
 #[derive(Clone)]
 pub struct Budget(Arc<Shared>);
 
 struct Shared {
-    calls: Arc<Pool>,
-    responses: Arc<Pool>,
-    results: Arc<Pool>,
+    pool: Arc<Pool>,
     writes: Arc<Turns>,
     floods: Arc<Floods>,
     reads: Arc<Turns>,
@@ -63,12 +68,11 @@ struct Shared {
     /// Notified about once a second while a client lacks memory.
     pressure: Notify,
     pressure_at: Mutex<Duration>,
-    /// The runtime's clock. Hiding its type keeps the type parameter out of every guard.
-    now: Box<dyn Fn() -> Duration + Send + Sync>,
+    now: Clock,
     sleep: fn(Duration) -> BoxFuture<'static, ()>,
 }
 
-/// The state of one pool, in bytes.
+/// The bytes that one kind of work holds. Its limit is what the other kinds leave of the budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Usage {
     pub pool: &'static str,
@@ -78,11 +82,19 @@ pub struct Usage {
 
 impl Budget {
     pub fn new<R: Runtime>(bytes: usize) -> Self {
+        Self::measured_by::<R>(bytes, || None)
+    }
+
+    /// A budget that follows the free memory. It has `bytes` if the runtime cannot measure that.
+    pub fn of_free_memory<R: Runtime>(bytes: usize) -> Self {
+        Self::measured_by::<R>(bytes, || R::memory_limit().zip(R::free_memory()))
+    }
+
+    fn measured_by<R: Runtime>(bytes: usize, measure: Measure) -> Self {
         let begin = R::Instant::now();
+        let now: Clock = Arc::new(move || begin.elapsed());
         Self(Arc::new(Shared {
-            calls: Pool::new(bytes / 4),
-            responses: Pool::new(bytes / 4),
-            results: Pool::new(bytes / 2),
+            pool: Pool::new(Capacity::new(bytes, measure, Arc::clone(&now))),
             writes: Turns::new(WRITE_BYTES),
             floods: Floods::new(),
             reads: Turns::new(READ_STEPS),
@@ -90,7 +102,7 @@ impl Budget {
             slowed: Mutex::default(),
             pressure: Notify::new(),
             pressure_at: Mutex::default(),
-            now: Box::new(move || begin.elapsed()),
+            now,
             sleep: |time| Box::pin(R::sleep(time)),
         }))
     }
@@ -100,10 +112,23 @@ impl Budget {
         Account::new(Arc::clone(&self.0), address)
     }
 
+    /// Whether the process has the memory for another connection.
+    pub fn admits_connection(&self) -> bool {
+        let pool = &self.0.pool;
+        pool.refresh();
+        // Each connection has one reference to the pool.
+        !pool.capacity.is_nearly_out_of_memory() || Arc::strong_count(pool) <= CONNECTIONS_MIN
+    }
+
     pub fn usage(&self) -> [Usage; 3] {
-        let Shared { calls, responses, results, .. } = &*self.0;
-        [("calls", calls), ("responses", responses), ("results", results)]
-            .map(|(name, pool)| Usage { pool: name, used: pool.used(), limit: pool.limit })
+        let calls = &[&[Kind::Urgent, Kind::Streams], INPUT].concat()[..];
+        self.0.pool.refresh();
+        [("calls", calls), ("responses", OUTPUT), ("results", &[Kind::Results])].map(
+            |(pool, kinds)| {
+                let used = self.0.pool.held(kinds);
+                Usage { pool, used, limit: used + self.0.pool.free() }
+            },
+        )
     }
 
     /// The clients that were recently delayed or refused.

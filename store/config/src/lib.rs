@@ -96,7 +96,7 @@ pub struct Config {
     pub auto_disarm_no_space: bool,
     /// `--snapshot-send-rate`: maximum bytes per second of a snapshot for another member. 0 means no limit.
     pub snapshot_send_rate: u64,
-    /// `--memory-budget-bytes`: memory for the cache and the work of clients. 0 derives it from the machine.
+    /// `--memory-budget-bytes`: memory for the cache and the work of clients. 0 follows the free memory.
     pub memory_budget_bytes: usize,
     /// `--client-limits`: limits on key prefixes and users.
     pub client_limits: Vec<ClientLimit>,
@@ -150,10 +150,12 @@ pub struct Config {
 /// Upper bound for `--max-request-bytes`. A batch of requests of this size must fit into one peer message.
 const REQUEST_BYTES_LIMIT: usize = 64 << 20;
 const MEMORY_BUDGET_MIN: usize = 4 << 20;
-/// A derived budget suffices for a Kubernetes cluster even on a small machine.
-const DERIVED_BUDGET_MIN: usize = 256 << 20;
 /// The assumed memory if the runtime cannot tell.
 const MEMORY_BYTES: u64 = 4 << 30;
+
+fn memory_limit<R: Runtime>() -> usize {
+    usize::try_from(R::memory_limit().unwrap_or(MEMORY_BYTES)).unwrap_or(usize::MAX)
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ClusterState {
@@ -243,16 +245,23 @@ impl Config {
         if self.quota_backend_bytes == 0 { 2 << 30 } else { self.quota_backend_bytes }
     }
 
-    /// The memory for the work of clients: the budget without the cache, which counts for at most half of it.
+    /// The most memory for the work of clients. The cache counts for at most half of a budget that the operator sets.
     pub fn client_memory_bytes<R: Runtime>(&self) -> usize {
-        let budget = match self.memory_budget_bytes {
-            0 => {
-                let third = R::memory_limit().unwrap_or(MEMORY_BYTES) / 3;
-                usize::try_from(third).unwrap_or(usize::MAX).max(DERIVED_BUDGET_MIN)
-            }
-            bytes => bytes,
-        };
-        budget - self.sizes.row_cache_bytes.min(budget / 2)
+        match self.memory_budget_bytes {
+            0 => memory_limit::<R>() / 2,
+            budget => budget - self.sizes.row_cache_bytes.min(budget / 2),
+        }
+    }
+
+    /// Shrinks the default cache and the default queues of writes to fit a small memory limit.
+    pub fn fitted_sizes<R: Runtime>(&self) -> Sizes {
+        let (default, most) = (Sizes::default(), memory_limit::<R>() / 8);
+        let fit = |bytes: usize, default| if bytes == default { bytes.min(most) } else { bytes };
+        Sizes {
+            row_cache_bytes: fit(self.sizes.row_cache_bytes, default.row_cache_bytes),
+            pending_bytes: fit(self.sizes.pending_bytes, default.pending_bytes),
+            ..self.sizes
+        }
     }
 
     pub fn election_timeout(&self) -> Duration {

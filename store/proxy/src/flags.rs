@@ -81,7 +81,7 @@ pub struct GrpcProxy {
     /// Maximum age of a cached serializable read; 0 for no cache
     #[arg(long, default_value = "1s", value_parser = parse_duration)]
     pub cache_ttl: Duration,
-    /// Memory for the cache and the work of clients; 0 for a third of the available memory
+    /// Memory for the cache and the work of clients; 0 for half of the free memory
     #[arg(long, default_value_t = 0)]
     pub memory_budget_bytes: usize,
     /// Maximum request size in bytes

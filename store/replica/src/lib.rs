@@ -155,7 +155,10 @@ impl<R: Runtime> Replica<R> {
         let (local, meter) = (lessor.local().clone(), ReplicaMeter::default());
         let reconfigurer =
             Reconfigurer::new(raft.clone(), local.clone(), peers.clone(), state.clone(), &config);
-        let budget = Budget::new::<R>(config.client_memory_bytes::<R>());
+        let budget = match config.memory_budget_bytes {
+            0 => Budget::of_free_memory::<R>(config.client_memory_bytes::<R>()),
+            _ => Budget::new::<R>(config.client_memory_bytes::<R>()),
+        };
         let (settings, contact) = (Settings::new(config), LeaderContact::default());
         let changes = AtomicU64::default();
         let unanswered = std::sync::Mutex::default();

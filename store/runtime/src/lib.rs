@@ -55,4 +55,9 @@ pub trait Runtime:
     fn memory_limit() -> Option<u64> {
         None
     }
+
+    /// Returns how many more bytes this process could use now, or `None` if the runtime cannot tell.
+    fn free_memory() -> Option<u64> {
+        None
+    }
 }

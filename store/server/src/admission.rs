@@ -39,10 +39,6 @@ impl Caller {
         if error != RangeError::Unavailable(Unavailable::TooManyRequests) {
             return error_mapping::range(error).into();
         }
-        self.exceeds_budget()
-    }
-
-    pub(super) fn exceeds_budget(&self) -> Status {
         self.account.report(Reason::Memory);
         detcd_transport::exceeds_budget()
     }

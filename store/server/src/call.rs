@@ -17,7 +17,7 @@ use tonic::{Code, Status};
 
 use super::call_metrics::{CallMetrics, Place, place};
 use super::message_counter::Messages;
-use super::slow_requests;
+use super::{fence, slow_requests};
 
 /// Maximum size of a request that is kept for the log of slow calls.
 const KEPT_BYTES_MAX: usize = 4 << 10;
@@ -82,9 +82,12 @@ impl<R: Runtime> Call<R> {
     }
 
     pub(super) fn admit(&mut self, path: &str) -> Result<(), Exhausted> {
-        self.charge = match URGENT.contains(&path) {
-            true => self.account.admit_urgent(CALL_BYTES)?,
-            false => self.account.admit(CALL_BYTES)?,
+        self.charge = if URGENT.contains(&path) {
+            self.account.admit_urgent(CALL_BYTES)?
+        } else if fence::may_last(path) {
+            self.account.admit_stream(CALL_BYTES)?
+        } else {
+            self.account.admit(CALL_BYTES)?
         };
         Ok(())
     }

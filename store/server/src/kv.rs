@@ -9,6 +9,7 @@ use detcd_api::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest,
     PutResponse, RangeRequest, RequestOp, TxnRequest, TxnResponse,
 };
+use detcd_budget::Charge;
 use detcd_convert as convert;
 use detcd_machine::{Command, Outcome, Requester, TxnOp};
 use detcd_replica::{Answer, Replica};
@@ -177,7 +178,7 @@ impl<R: Runtime> KvService<R> {
     pub(super) async fn delete_range(
         &self,
         request: Request<DeleteRangeRequest>,
-    ) -> RpcResult<DeleteRangeResponse> {
+    ) -> Result<(DeleteRangeResponse, Charge), Status> {
         let (metadata, extensions, request) = request.into_parts();
         validate::delete_range(&request)?;
         self.limits().check_size(&request)?;
@@ -192,13 +193,16 @@ impl<R: Runtime> KvService<R> {
         {
             (revision, Outcome::DeleteRange(outcome)) => {
                 let header = header::at(&self.replica, revision);
-                Ok(Response::new(convert::delete_range_response(&outcome, header)))
+                Ok((convert::delete_range_response(&outcome, header), caller.account.result()))
             }
             (_, other) => Err(mismatch("DeleteRange", &other)),
         }
     }
 
-    pub(super) async fn txn(&self, request: Request<TxnRequest>) -> RpcResult<TxnResponse> {
+    pub(super) async fn txn(
+        &self,
+        request: Request<TxnRequest>,
+    ) -> Result<(TxnResponse, Charge), Status> {
         let (metadata, extensions, request) = request.into_parts();
         validate::txn(&request, &self.limits())?;
         let path = path(&request);
@@ -233,13 +237,7 @@ impl<R: Runtime> KvService<R> {
                     timed.succeeded();
                 }
                 let header = header::at(&self.replica, revision);
-                let response = convert::txn_response(&outcome, header);
-                if path != Path::Propose {
-                    // Several operations may return the same rows.
-                    let repeated = response.encoded_len().saturating_sub(rows.bytes() / 2);
-                    rows.grow(repeated).map_err(|_| caller.exceeds_budget())?;
-                }
-                Ok(Response::new(response))
+                Ok((convert::txn_response(&outcome, header), rows))
             }
             (_, other) => Err(mismatch("Txn", &other)),
         }

@@ -42,6 +42,7 @@ mod router;
 mod services;
 mod slow_requests;
 mod starting;
+mod txn_reply;
 mod validate;
 
 use std::sync::{Arc, OnceLock};

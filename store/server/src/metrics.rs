@@ -179,8 +179,11 @@ fn database<R: Runtime>(page: &Page, replica: &Replica<R>, status: &MemberStatus
 }
 
 fn budget(page: &Page, budget: &Budget) {
-    let limit =
-        gauges("detcd_memory_budget_bytes", "Size of each pool of the memory budget.", &["pool"]);
+    let limit = gauges(
+        "detcd_memory_budget_bytes",
+        "The memory budget, less what the other pools hold.",
+        &["pool"],
+    );
     let used =
         gauges("detcd_memory_used_bytes", "Bytes that clients hold of each pool.", &["pool"]);
     for usage in budget.usage() {

@@ -17,11 +17,11 @@ use prost::{DecodeError, Message};
 use tonic::Status;
 
 /// The number of the field `kvs` in `RangeResponse`.
-const KVS: u32 = 2;
+pub(super) const KVS: u32 = 2;
 /// The number of the field `range_response` in `RangeStreamResponse`.
 const RANGE_RESPONSE: u32 = 1;
 /// A large response is sent in parts of about this size.
-const PART_BYTES: usize = 64 << 10;
+pub(super) const PART_BYTES: usize = 64 << 10;
 
 /// A `RangeResponse`.
 #[derive(Debug)]
@@ -148,7 +148,7 @@ fn field_len(field: u32, len: usize) -> usize {
     key_len(field) + encoded_len_varint(len as u64) + len
 }
 
-fn begin_field(field: u32, len: usize, buffer: &mut impl BufMut) {
+pub(super) fn begin_field(field: u32, len: usize, buffer: &mut impl BufMut) {
     encode_key(field, WireType::LengthDelimited, buffer);
     encode_varint(len as u64, buffer);
 }

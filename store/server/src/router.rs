@@ -8,14 +8,12 @@ use axum::Router;
 use axum::http::{Method, Request, Response};
 use axum::routing::MethodRouter;
 use bytes::Bytes;
-use detcd_api::Error;
 use detcd_machine::Auth;
 use detcd_raft::observer::Observer;
 use detcd_replica::Replica;
 use detcd_runtime::Runtime;
 use detcd_transport::{self as transport, Handler, Methods};
 use futures_util::future::BoxFuture;
-use tonic::Status;
 use tonic::body::Body;
 use tower_service::Service;
 
@@ -25,7 +23,7 @@ use super::cors::CorsPolicy;
 use super::monitor::Monitor;
 use super::services::Services;
 use super::{console, error_texts, guard, http, paths};
-use crate::gateway::{Gateway, InParts, split, web_socket};
+use crate::gateway::{Gateway, web_socket};
 
 /// Routes gRPC calls to their service, and other requests to the JSON gateway or to HTTP endpoints such as `/health`.
 /// Clones share the services.
@@ -125,7 +123,7 @@ impl<R: Runtime> ApiRouter<R> {
             return guard::guard(&self.replica, request, service).await;
         };
         if call.admit(request.uri().path()).is_err() {
-            return call.follow(Status::from(Error::RequestTooManyRequests).into_http());
+            return call.follow(transport::lacks_memory().into_http());
         }
         let request = call.receive(request);
         call.follow(guard::guard(&self.replica, request, service).await)
@@ -222,11 +220,7 @@ impl<R: Runtime> Service<Request<Body>> for Local<R> {
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let is_split = request.extensions().get::<InParts>().is_some();
-        let answering = transport::within_deadline::<R, _>(request, |request| self.0.call(request));
-        Box::pin(async move {
-            Ok(answering.await?.map(|body| if is_split { split(body) } else { body }))
-        })
+        transport::within_deadline::<R, _>(request, |request| self.0.call(request))
     }
 }
 

@@ -62,8 +62,8 @@ impl<R: Runtime> Source<R> {
                 (end, bytes) = (end + 1, bytes + lens[end]);
             }
             let slot = R::timeout(PART_TIME_MAX, sender.reserve()).await.ok()?.ok()?;
-            let _turn = self.account.stream_turn(bytes).await;
-            let charge = self.account.response(bytes);
+            let charge = self.account.reserve_part(bytes).await;
+            let _turn = self.account.read_turn(bytes).await;
             let rows = self.rows.read::<Protobuf>(&self.revisions[start..end]);
             slot.send((KeyValues::Packed(rows.await.ok()??), charge));
         }

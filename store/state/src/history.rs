@@ -3,12 +3,17 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use detcd_budget::Account;
 use detcd_machine::{Event, EventKind, KeyValue, Revision, Row};
 use detcd_runtime::Runtime;
-use detcd_watch::{Batch, History, HistoryError};
+use detcd_storage::Frozen;
+use detcd_watch::{Batch, FrozenValues, History, HistoryError, Previous, Step};
 use futures_util::future::BoxFuture;
 
 use super::State;
+
+/// The rows per step if some are compacted. A read that skips missing rows has no limit in bytes.
+const SPARSE_STEP_ROWS: usize = 4;
 
 pub struct StateHistory<R: Runtime> {
     state: Arc<State<R>>,
@@ -48,21 +53,82 @@ impl<R: Runtime> History for StateHistory<R> {
         Box::pin(async move { state.events(from, to, revisions_max, bytes_max).await })
     }
 
+    fn bounded_events(
+        &self,
+        from: i64,
+        to: i64,
+        revisions_max: usize,
+        bytes_max: usize,
+    ) -> BoxFuture<'static, Result<Option<Batch>, HistoryError>> {
+        (self.on_read)();
+        let state = self.state.clone();
+        Box::pin(async move { state.bounded_events(from, to, revisions_max, bytes_max).await })
+    }
+
     fn previous(
         &self,
         revisions: Vec<Revision>,
-    ) -> BoxFuture<'static, Result<BTreeMap<Revision, Arc<KeyValue>>, HistoryError>> {
+    ) -> BoxFuture<'static, Result<Previous, HistoryError>> {
         let state = self.state.clone();
+        Box::pin(async move { state.storage().fetch(revisions).await.map(values).map_err(stopped) })
+    }
+
+    fn previous_step<'a>(&'a self, revisions: &'a [Revision]) -> Step<'a> {
         Box::pin(async move {
-            let rows =
-                state.storage().fetch(revisions).await.map_err(|_failed| HistoryError::Stopped)?;
-            let values = rows.into_iter().filter_map(|(revision, row)| match row {
-                Row::Value(value) => Some((revision, value)),
-                Row::Tombstone { .. } => None,
-            });
-            Ok(values.collect())
+            let storage = self.state.storage();
+            if let Some(rows) =
+                storage.fetch_step(revisions, &Account::default()).await.map_err(stopped)?
+            {
+                return Ok((rows.len(), values(rows)));
+            }
+            let first = &revisions[..revisions.len().min(SPARSE_STEP_ROWS)];
+            Ok((first.len(), self.previous(first.to_vec()).await?))
         })
     }
+
+    fn freeze<'a>(
+        &'a self,
+        revisions: &'a [Revision],
+    ) -> BoxFuture<'a, Result<Box<dyn FrozenValues>, HistoryError>> {
+        Box::pin(async move {
+            loop {
+                let epoch = self.state.settled().await;
+                let rows = self.state.storage().freeze(|it| revisions.binary_search(&it).is_ok());
+                if self.state.is_still(epoch) {
+                    return Ok(Box::new(FrozenRows(rows.map_err(stopped)?.into())) as _);
+                }
+            }
+        })
+    }
+}
+
+struct FrozenRows<R: Runtime>(Arc<Frozen<R>>);
+
+impl<R: Runtime> FrozenValues for FrozenRows<R> {
+    fn step<'a>(&'a self, revisions: &'a [Revision]) -> Step<'a> {
+        Box::pin(async move {
+            let rows = self
+                .0
+                .fetch_step(revisions)
+                .await
+                .map_err(stopped)?
+                .ok_or(HistoryError::Stopped)?;
+            Ok((rows.len(), values(rows)))
+        })
+    }
+}
+
+fn values(rows: BTreeMap<Revision, Row>) -> Previous {
+    let values = rows.into_iter().filter_map(|(revision, row)| match row {
+        Row::Value(value) => Some((revision, value)),
+        Row::Tombstone { .. } => None,
+    });
+    values.collect()
+}
+
+/// A member stops when its storage fails.
+fn stopped(_: detcd_storage::Error) -> HistoryError {
+    HistoryError::Stopped
 }
 
 impl<R: Runtime> State<R> {
@@ -73,6 +139,20 @@ impl<R: Runtime> State<R> {
         revisions_max: usize,
         bytes_max: usize,
     ) -> Result<Batch, HistoryError> {
+        if let Some(batch) = self.bounded_events(from, to, revisions_max, bytes_max).await? {
+            return Ok(batch);
+        }
+        let first = self.bounded_events(from, from, revisions_max, usize::MAX).await?;
+        Ok(first.expect("a read without a limit is complete"))
+    }
+
+    async fn bounded_events(
+        &self,
+        from: i64,
+        to: i64,
+        revisions_max: usize,
+        bytes_max: usize,
+    ) -> Result<Option<Batch>, HistoryError> {
         loop {
             let epoch = self.settled().await;
             let batch = self.events_of_one_state(from, to, revisions_max, bytes_max).await;
@@ -90,7 +170,7 @@ impl<R: Runtime> State<R> {
         to: i64,
         revisions_max: usize,
         bytes_max: usize,
-    ) -> Result<Batch, HistoryError> {
+    ) -> Result<Option<Batch>, HistoryError> {
         self.uncompacted(from)?;
         let last =
             to.min(from.saturating_add(i64::try_from(revisions_max).unwrap_or(i64::MAX) - 1));
@@ -99,20 +179,17 @@ impl<R: Runtime> State<R> {
         let mut through = last;
         if let Some(cut) = rows.cut {
             // A size limit stopped the scan, possibly in the middle of revision `cut`. A batch must hold only whole
-            // revisions: leave `cut` out, or read it in full if it is the only one.
-            if rows.list.first().is_some_and(|(first, _)| first.main < cut) {
-                rows.list.retain(|(revision, _)| revision.main < cut);
-                through = cut - 1;
-            } else {
-                let end = Revision { main: cut.saturating_add(1), sub: 0 };
-                rows = self.rows_until(cut, end, usize::MAX).await?;
-                through = cut;
+            // revisions.
+            if cut == from {
+                return Ok(None);
             }
+            rows.list.retain(|(revision, _)| revision.main < cut);
+            through = cut - 1;
         }
         // A compaction during the scan may have removed rows before the scan reached them, so check again.
         let revisions = self.rebuild(rows.list);
         self.uncompacted(from)?;
-        Ok(Batch { revisions, through })
+        Ok(Some(Batch { revisions, through }))
     }
 
     fn uncompacted(&self, from: i64) -> Result<(), HistoryError> {
@@ -132,23 +209,23 @@ impl<R: Runtime> State<R> {
         let chunk_rows = self.sizes().chunk_rows;
         let rows_max = if bytes_max == usize::MAX { usize::MAX } else { chunk_rows };
         let from = Revision { main: from, sub: 0 };
-        let list = self
-            .storage()
-            .scan(from, end, rows_max, bytes_max)
-            .await
-            .map_err(|_failed| HistoryError::Stopped)?;
+        let list = self.storage().scan(from, end, rows_max, bytes_max).await.map_err(stopped)?;
         // The scan does not report whether it hit a limit, so check whether more rows follow.
         let cut = match list.last() {
-            Some((last, _)) if self.has_rows(*last, end).await? => Some(last.main),
+            Some((last, _)) if bytes_max != usize::MAX => self.next_revision(*last, end).await?,
             _ => None,
         };
         Ok(Scanned { list, cut })
     }
 
-    async fn has_rows(&self, after: Revision, end: Revision) -> Result<bool, HistoryError> {
+    async fn next_revision(
+        &self,
+        after: Revision,
+        end: Revision,
+    ) -> Result<Option<i64>, HistoryError> {
         let next = Revision { main: after.main, sub: after.sub + 1 };
-        let rows = self.storage().scan(next, end, 1, usize::MAX).await;
-        Ok(!rows.map_err(|_failed| HistoryError::Stopped)?.is_empty())
+        let rows = self.storage().scan(next, end, 1, usize::MAX).await.map_err(stopped)?;
+        Ok(rows.first().map(|(revision, _)| revision.main))
     }
 
     fn rebuild(&self, rows: Vec<(Revision, Row)>) -> Vec<(i64, Vec<Event>)> {
@@ -183,6 +260,6 @@ impl<R: Runtime> State<R> {
 
 struct Scanned {
     list: Vec<(Revision, Row)>,
-    /// The main revision at which a limit stopped the scan. `None` means that the scan reached the end.
+    /// The main revision of the first row that a limit has cut off. `None` means that the scan reached the end.
     cut: Option<i64>,
 }

@@ -1,7 +1,13 @@
 //! Reads ranges at a pinned revision in bounded chunks.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
 use detcd_budget::{Account, Charge, Exhausted};
-use detcd_machine::{Chunk, Range, RangeOutcome, RangeReader, Rejection, Revision, SortTarget};
+use detcd_machine::{
+    Chunk, KeyValue, Range, RangeOutcome, RangeReader, Rejection, Revision, Row, SortTarget,
+};
 use detcd_runtime::Runtime;
 use detcd_storage::{Error, Wanted};
 use openraft_rt::Instant;
@@ -15,7 +21,7 @@ use super::key_values::{KeyValues, Protobuf};
 pub(super) const ATTEMPTS_MAX: usize = 100;
 /// The memory of a selected key in the lists of a range, and of a key that has its own allocations.
 const LISTED_KEY_BYTES: usize = 80;
-const BARE_KEY_BYTES: usize = 240;
+const BARE_KEY_BYTES: usize = 200;
 /// A range of more chunks is deferred even if the budget has room.
 const KEPT_CHUNKS_MAX: usize = 512;
 /// A smaller range is never deferred, because its response is sent in one part.
@@ -39,6 +45,17 @@ pub struct ChargedRange {
     /// The key-values if they did not fit into memory. `answer` has none then.
     pub deferred: Option<Deferred>,
     pub charge: Charge,
+}
+
+impl ChargedRange {
+    fn new(answer: RangeAnswer, deferred: Option<Deferred>, charge: &mut Charge) -> Self {
+        charge.settle();
+        Self { answer, deferred, charge: std::mem::take(charge) }
+    }
+
+    fn first_len(&self) -> usize {
+        if self.answer.kvs.count() > 0 { self.answer.kvs.encoded_len(0) } else { 0 }
+    }
 }
 
 /// How the caller can use the key-values of a range.
@@ -93,32 +110,58 @@ impl<R: Runtime> State<R> {
         account: &Account,
         delivery: Delivery,
     ) -> Result<ChargedRange, ReadError> {
+        let (begin, is_single) = (R::Instant::now(), range.range_end.is_empty());
         // A single key waits for memory, and is then neither deferred nor refused.
-        let (is_single, unlimited) = (range.range_end.is_empty(), Account::default());
-        let _range = if is_single { None } else { account.begin_range().await };
-        let _room = account.reserve(if is_single { self.sizes().chunk_bytes } else { 0 }).await;
+        let (unlimited, value_bytes) = (Account::default(), self.sizes().chunk_bytes);
         let terms = if is_single { (&unlimited, Delivery::Whole) } else { (account, delivery) };
-        let begin = R::Instant::now();
-        let answer = self.range_with_retries(range, terms).await;
+        let (mut charge, mut room_for_value) = (terms.0.result(), None);
+        let answer = loop {
+            let place = terms.0.begin_range().await;
+            let room = match room_for_value {
+                None => account.reserve(if is_single { value_bytes } else { 0 }).await,
+                Some(_) => Charge::default(),
+            };
+            let answer = self.range_with_retries(range, terms, &mut charge).await;
+            drop((place, room));
+            let bytes = match answer {
+                Err(ReadError::Exhausted(_))
+                    if Box::pin(account.wait_for_room(&mut charge)).await.is_ok() =>
+                {
+                    continue;
+                }
+                Ok(read)
+                    if is_single
+                        && room_for_value.is_none()
+                        && !account.may_keep(read.first_len()) =>
+                {
+                    read.first_len()
+                }
+                answer => break answer,
+            };
+            room_for_value = Some(account.reserve_part(bytes).await);
+        };
         self.meter.read(answer.is_ok(), begin.elapsed());
         answer
     }
 
     pub(super) async fn unmetered_range(&self, range: &Range) -> Result<RangeAnswer, ReadError> {
-        Ok(self.range_with_retries(range, (&Account::default(), Delivery::Whole)).await?.answer)
+        let terms = (&Account::default(), Delivery::Whole);
+        Ok(self.range_with_retries(range, terms, &mut Charge::default()).await?.answer)
     }
 
     async fn range_with_retries(
         &self,
         range: &Range,
         terms: (&Account, Delivery),
+        charge: &mut Charge,
     ) -> Result<ChargedRange, ReadError> {
         for _ in 0..ATTEMPTS_MAX {
             let epoch = self.settled().await;
-            if let Some(answer) = self.try_range(range, terms, epoch).await?
+            charge.set(0);
+            if let Some((answer, deferred)) = self.try_range(range, terms, charge, epoch).await?
                 && self.is_still(epoch)
             {
-                return Ok(answer);
+                return Ok(ChargedRange::new(answer, deferred, charge));
             }
         }
         Err(ReadError::Replaced)
@@ -129,29 +172,28 @@ impl<R: Runtime> State<R> {
         &self,
         range: &Range,
         (account, delivery): (&Account, Delivery),
+        charge: &mut Charge,
         epoch: u64,
-    ) -> Result<Option<ChargedRange>, ReadError> {
+    ) -> Result<Option<(RangeAnswer, Option<Deferred>)>, ReadError> {
         let (mut reader, _pin, revision) = {
             let core = self.read_core();
             let reader = RangeReader::new(&core.machine, range)?;
             let pin = self.pin(reader.revision());
             (reader, pin, core.machine.revision())
         };
-        let mut charge = account.result();
-        let Some(wanted) = self.select(&mut reader, range, (account, &mut charge), epoch).await?
-        else {
+        let Some(wanted) = self.select(&mut reader, range, (account, charge), epoch).await? else {
             return Ok(None);
         };
         let (is_plain, listed) = (reader.returns_rows_as_they_are(), charge.bytes());
         let delivery = if is_plain { delivery } else { Delivery::Whole };
         if !is_plain || wanted.len() <= self.sizes().chunk_rows {
-            let keep = |bytes| Ok(self.keep(&mut charge, bytes, delivery)?);
+            let keep = |bytes| Ok(self.keep(charge, bytes, delivery)?);
             match self.storage.values_for(&wanted, account, keep).await {
                 Ok(Some(rows)) if self.is_still(epoch) => {
                     reader.accept(rows);
                     let RangeOutcome { kvs, more, count } = reader.finish();
                     let answer = RangeAnswer { revision, kvs: KeyValues::Shared(kvs), more, count };
-                    return Ok(Some(ChargedRange { answer, deferred: None, charge }));
+                    return Ok(Some((answer, None)));
                 }
                 Ok(_) => return Ok(None),
                 Err(ReadError::Exhausted(_)) if delivery == Delivery::InParts => charge.set(listed),
@@ -162,13 +204,7 @@ impl<R: Runtime> State<R> {
         drop(reader);
         let answer = RangeAnswer { revision, kvs: KeyValues::Shared(kvs), more, count };
         // This future is large and rarely needed. Boxing it keeps the future of every range small.
-        Box::pin(self.pack(
-            ChargedRange { answer, deferred: None, charge },
-            wanted,
-            account,
-            delivery,
-        ))
-        .await
+        Box::pin(self.pack(answer, wanted, (account, delivery), charge)).await
     }
 
     /// Walks the index, and returns the rows that the reader still needs.
@@ -188,7 +224,8 @@ impl<R: Runtime> State<R> {
                 return Ok(None);
             };
             drop(turn.take());
-            charge.grow((reader.selected_count() * key_bytes).saturating_sub(charge.bytes()))?;
+            let listed = reader.selected_count() * key_bytes + reader.copied_key_bytes();
+            charge.grow(listed.saturating_sub(charge.bytes()))?;
             let is_full = match chunk {
                 Chunk::Rows(revisions) => {
                     wanted.extend_from_slice(&revisions);
@@ -200,9 +237,8 @@ impl<R: Runtime> State<R> {
             // Normally, all rows are fetched together at the end, so that each database block is read only once. A
             // keys-only read fetches after every chunk instead, so that it never holds all values in memory.
             if range.keys_only && range.sort_target != SortTarget::Value && !wanted.is_empty() {
-                let (wanted, mut values) = (std::mem::take(&mut wanted), account.result());
-                let keep = |bytes| values.grow(bytes).map_err(ReadError::from);
-                let rows = Box::pin(self.storage.values_for(&wanted, account, keep)).await?;
+                let rows =
+                    Box::pin(self.without_values(std::mem::take(&mut wanted), account)).await?;
                 let Some(rows) = rows.filter(|_| self.is_still(epoch)) else { return Ok(None) };
                 reader.accept(rows);
             }
@@ -213,34 +249,53 @@ impl<R: Runtime> State<R> {
         }
     }
 
+    /// The keys at `revisions`, in the same order; `None` if one is missing.
+    async fn without_values(
+        &self,
+        revisions: Vec<Revision>,
+        account: &Account,
+    ) -> Result<Option<Vec<Arc<KeyValue>>>, Error> {
+        let (mut sorted, mut keys) = (revisions.clone(), BTreeMap::new());
+        sorted.sort_unstable();
+        while keys.len() < sorted.len() {
+            let Some(rows) = self.storage.fetch_step(&sorted[keys.len()..], account).await? else {
+                return Ok(None);
+            };
+            for (revision, row) in rows {
+                let Row::Value(kv) = row else { return Ok(None) };
+                // The key and the value share one buffer.
+                let (key, value) = (Bytes::copy_from_slice(&kv.key), Bytes::new());
+                keys.insert(revision, Arc::new(KeyValue { key, value, ..*kv }));
+            }
+        }
+        Ok(revisions.iter().map(|revision| keys.remove(revision)).collect())
+    }
+
     /// Adds the key-values of a large range.
     async fn pack(
         &self,
-        mut range: ChargedRange,
+        answer: RangeAnswer,
         revisions: Vec<Revision>,
-        account: &Account,
-        delivery: Delivery,
-    ) -> Result<Option<ChargedRange>, ReadError> {
-        let (listed, charge) = (range.charge.bytes(), &mut range.charge);
+        (account, delivery): (&Account, Delivery),
+        charge: &mut Charge,
+    ) -> Result<Option<(RangeAnswer, Option<Deferred>)>, ReadError> {
+        let listed = charge.bytes();
         let keep =
             |bytes| self.keep(charge, bytes, delivery).inspect_err(|_| charge.set(listed)).is_ok();
         match self.storage.packed_values_for::<Protobuf>(&revisions, account, keep).await? {
-            None => return Ok(None),
-            Some(Wanted::Kept(rows)) => range.answer.kvs = KeyValues::Packed(rows),
-            Some(Wanted::Measured { .. }) if delivery == Delivery::Whole => {
-                return Err(Exhausted.into());
+            None => Ok(None),
+            Some(Wanted::Kept(rows)) => {
+                Ok(Some((RangeAnswer { kvs: KeyValues::Packed(rows), ..answer }, None)))
             }
+            Some(Wanted::Measured { .. }) if delivery == Delivery::Whole => Err(Exhausted.into()),
             Some(Wanted::Measured { lens, rows }) => {
                 // These rows wait for a commit, so they are in memory anyway.
-                range.charge.set(listed + rows.memory_bytes());
+                charge.set(listed + rows.memory_bytes());
                 let (account, part_bytes) = (account.clone(), self.sizes().chunk_bytes);
-                range.deferred = Some(Deferred::start(
-                    Source { rows: rows.into(), revisions, account, part_bytes },
-                    lens,
-                ));
+                let source = Source { rows: rows.into(), revisions, account, part_bytes };
+                Ok(Some((answer, Some(Deferred::start(source, lens)))))
             }
         }
-        Ok(Some(range))
     }
 
     /// Charges for more rows. Rows that can be read again get only spare memory.

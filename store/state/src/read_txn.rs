@@ -20,8 +20,24 @@ impl<R: Runtime> State<R> {
         self.read_txn_for(txn, &Account::default(), &mut Charge::default()).await
     }
 
-    /// Like [`Self::read_txn`], but adds the rows to `charge`.
+    /// Like [`Self::read_txn`], but counts the rows in `charge`, and waits for room.
     pub async fn read_txn_for(
+        &self,
+        txn: &Txn,
+        account: &Account,
+        charge: &mut Charge,
+    ) -> Result<Option<Answer>, ReadError> {
+        loop {
+            let answer = self.try_read_txn(txn, account, charge).await;
+            if !matches!(answer, Err(ReadError::Exhausted(_))) {
+                charge.settle();
+                return answer;
+            }
+            Box::pin(account.wait_for_room(charge)).await?;
+        }
+    }
+
+    async fn try_read_txn(
         &self,
         txn: &Txn,
         account: &Account,
@@ -64,23 +80,39 @@ impl<R: Runtime> State<R> {
         Ok(None)
     }
 
-    /// Charges for the rows that a transaction would load now. Applying a command cannot fail, so a command that needs
-    /// too much memory must be refused before it is proposed.
+    /// Charges for the rows that a transaction would load now. Applying a command cannot fail, so a command must
+    /// wait for its memory before it is proposed.
     pub async fn charge_rows(&self, txn: Txn, account: &Account) -> Result<Charge, ReadError> {
-        let (_range, mut charge) = (account.begin_range().await, account.result());
-        self.charge_keys(&txn, &mut charge).await?;
-        // Several ranges may return the same rows, so each range counts by itself.
+        let mut charge = account.result();
+        loop {
+            let charged = self.try_charge_rows(&txn, account, &mut charge).await;
+            if !matches!(charged, Err(ReadError::Exhausted(_))) {
+                charge.settle();
+                return charged.map(|()| charge);
+            }
+            account.wait_for_room(&mut charge).await?;
+        }
+    }
+
+    async fn try_charge_rows(
+        &self,
+        txn: &Txn,
+        account: &Account,
+        charge: &mut Charge,
+    ) -> Result<(), ReadError> {
+        let _range = account.begin_range().await;
+        self.charge_keys(txn, charge).await?;
+        // The leader sends a follower the outcome as one message, so rows count each time they are returned.
         let needed = |txn| self.with_machine(|machine| machine.rows_needed(&Command::Txn(txn)));
         let mut others = needed(txn.clone());
-        for range in [ranges(&txn), repeated_gets(&txn)].concat() {
+        for range in [ranges(txn), repeated_gets(txn)].concat() {
             let own = needed(Txn { success: vec![TxnOp::Range(range.clone())], ..Txn::default() });
             if !range.range_end.is_empty() {
                 others.retain(|revision| own.binary_search(revision).is_err());
             }
-            self.load(&own, account, &mut charge, drop).await?;
+            self.load(&own, account, charge, drop).await?;
         }
-        self.load(&others, account, &mut charge, drop).await?;
-        Ok(charge)
+        self.load(&others, account, charge, drop).await
     }
 
     /// Charges for the keys that the ranges return, even those that need no rows. The current count is cheap, and
@@ -111,8 +143,7 @@ impl<R: Runtime> State<R> {
                 Row::Value(kv) => kv.key.len() + kv.value.len(),
                 Row::Tombstone { key } => key.len(),
             };
-            // The response is a second copy.
-            charge.grow(2 * rows.values().map(size).sum::<usize>())?;
+            charge.grow(rows.values().map(size).sum())?;
             revisions = &revisions[rows.len()..];
             take(rows);
         }

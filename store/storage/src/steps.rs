@@ -92,7 +92,7 @@ impl<R: Runtime> Storage<R> {
     }
 
     /// Keeps the current rows for which `is_wanted` holds.
-    pub(super) fn freeze(&self, is_wanted: impl Fn(Revision) -> bool) -> Result<Frozen<R>, Error> {
+    pub fn freeze(&self, is_wanted: impl Fn(Revision) -> bool) -> Result<Frozen<R>, Error> {
         let end = Revision { main: i64::MAX, sub: i64::MAX };
         let staged = self.shared.state().rows.pending(Revision::default(), end, |_| false);
         let wanted = staged.into_iter().filter(|(revision, _)| is_wanted(*revision));
@@ -109,6 +109,25 @@ impl<R: Runtime> Storage<R> {
 impl<R: Runtime> Frozen<R> {
     pub fn memory_bytes(&self) -> usize {
         self.in_memory.values().map(|row| row_size(row.into())).sum()
+    }
+
+    /// Like [`Storage::fetch_step`].
+    pub async fn fetch_step(
+        self: &Arc<Self>,
+        revisions: &[Revision],
+    ) -> Result<Option<BTreeMap<Revision, Row>>, Error> {
+        let sizes = self.shared.options.sizes;
+        let read = || {
+            let (frozen, revisions) =
+                (Arc::clone(self), revisions[..revisions.len().min(sizes.chunk_rows)].to_vec());
+            R::blocking(move || {
+                frozen.shared.check()?;
+                let mut rows = BTreeMap::new();
+                let take = |at, row: RowRef<'_>| _ = rows.insert(revisions[at], row.to_row());
+                Ok(frozen.visit(&revisions, sizes.chunk_bytes, take)?.map(|_| rows))
+            })
+        };
+        self.shared.repairing(read).await
     }
 
     /// Like [`Self::pack`], on a thread that may block. Repairs damaged blocks.

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
 
-use detcd_budget::Account;
+use detcd_budget::{Account, CONNECTION_WINDOW_BYTES};
 use detcd_runtime::stop::Stop;
 use detcd_runtime::{Connection, Runtime};
 use futures_util::future::BoxFuture;
@@ -99,14 +99,6 @@ const HEADERS_BYTES_MAX: u32 = 16 << 20;
 /// Maximum size of all headers of an HTTP/1 request, as in Go's `net/http`.
 const HTTP1_HEADERS_BYTES_MAX: usize = 1 << 20;
 const HTTP1_HEADERS_MAX: usize = 1_000;
-/// Flow-control window of a stream in bytes.
-const STREAM_WINDOW_BYTES: u32 = 1 << 20;
-/// Flow-control window of a connection in bytes.
-///
-/// It is much larger than the stream window for two reasons. First, one unread stream must not block the other streams.
-/// Second, h2 derives a limit from it: h2 closes a connection that buffers more than `window / 256` frames. With this
-/// size, even a stream window full of the smallest messages needs less than half that many frames.
-const CONNECTION_WINDOW_BYTES: u32 = 128 << 20;
 /// How long the server waits after GOAWAY, so that the client can read the reason; as in grpc-go.
 const PARTING_TIME: Duration = Duration::from_secs(1);
 /// h2 closes a connection once it has reset this many streams, for example for malformed requests.
@@ -114,6 +106,7 @@ const REFUSED_BY_HTTP2_MAX: usize = 100_000;
 
 fn builder<R: Runtime>(
     options: &ServerOptions,
+    account: &Account,
     executor: Executor<R>,
 ) -> auto::Builder<Executor<R>> {
     let mut builder = auto::Builder::new(executor);
@@ -132,7 +125,7 @@ fn builder<R: Runtime>(
         .keep_alive_timeout(options.keep_alive_timeout)
         .max_concurrent_streams(options.concurrent_streams_max)
         .max_header_list_size(HEADERS_BYTES_MAX)
-        .initial_stream_window_size(STREAM_WINDOW_BYTES)
+        .initial_stream_window_size(account.stream_window_bytes())
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_local_error_reset_streams(REFUSED_BY_HTTP2_MAX)
         // Disable h2's limit on streams that the client has reset, because `Floods` already rate-limits RST_STREAM.
@@ -155,7 +148,7 @@ pub(super) async fn serve<R: Runtime>(
     report: impl Fn(&str) + Send + 'static,
 ) {
     let (place, executor) = (Arc::new(place), Executor::<R>::default());
-    let builder = builder(&options, executor.clone());
+    let builder = builder(&options, &account, executor.clone());
     let connection = Box::new(Paced::new(connection, account.clone()));
     let connection = PrefaceTimeout::new(connection, Box::pin(R::sleep(options.opening_timeout)));
     let patience = options.write_timeout;
@@ -227,7 +220,7 @@ async fn given_up<R: Runtime>(place: &Place, options: &ServerOptions, account: &
         account.stalled().await;
         tracing::warn!(
             client = account.name(),
-            "closing a connection that holds memory and reads nothing"
+            "closing a connection that holds memory and makes no progress"
         );
     };
     R::select2(unused, stalled).await;

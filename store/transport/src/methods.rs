@@ -10,19 +10,19 @@ use std::task::{Context, Poll};
 
 use detcd_api::codec::Codec;
 use futures_util::future::BoxFuture;
-use futures_util::{FutureExt, Stream};
+use futures_util::stream::BoxStream;
+use futures_util::{FutureExt, Stream, StreamExt, TryStreamExt};
 use prost::Message;
 use tonic::body::Body;
 use tonic::codec::{Codec as _, CompressionEncoding};
-use tonic::metadata::GRPC_CONTENT_TYPE;
 use tonic::server::Grpc;
 use tonic::{Request, Response, Status, Streaming};
 use tower_service::Service;
 
 use super::handler::Answering;
 use super::reply::Reply;
-use super::reply_stream::ReplyStream;
-use super::unary;
+use super::reply_stream::{Part, ReplyStream};
+use super::{gzip, unary};
 
 /// Builds the [`Methods`] of a service from lines of the form `kind "Name" => function,`.
 #[macro_export]
@@ -43,7 +43,7 @@ pub struct MessageLimits {
 
 impl MessageLimits {
     /// tonic's server for one call, with these limits and gzip.
-    pub(super) fn server<C: tonic::codec::Codec>(self, codec: C) -> Grpc<C> {
+    fn server<C: tonic::codec::Codec>(self, codec: C) -> Grpc<C> {
         Grpc::new(codec)
             .accept_compressed(CompressionEncoding::Gzip)
             .send_compressed(CompressionEncoding::Gzip)
@@ -55,6 +55,8 @@ impl MessageLimits {
 /// A method of the service `S` with the input `I` and the output `O`.
 pub(super) type Function<S, I, O> =
     fn(&S, Request<I>) -> BoxFuture<'_, Result<Response<O>, Status>>;
+
+type IntoParts<O, M> = fn(O) -> BoxStream<'static, Result<Part<M>, Status>>;
 
 type Method = dyn Fn(http::Request<Body>, MessageLimits) -> Answering + Send + Sync;
 
@@ -128,14 +130,34 @@ impl Methods {
         O: Stream<Item = Result<M, Status>> + Send + 'static,
         M: Message + 'static,
     {
+        self.streaming_in_parts(name, service, function, |messages| {
+            messages.map_ok(|it| (it, 0)).boxed()
+        })
+    }
+
+    /// Like [`Self::streaming`], but sends the items of `parts`. An item has some fields of a message, and the encoded
+    /// size of the fields that the next items add to that message.
+    pub fn streaming_in_parts<S, I, O, M>(
+        self,
+        name: &'static str,
+        service: &Arc<S>,
+        function: Function<S, Streaming<I>, O>,
+        parts: IntoParts<O, M>,
+    ) -> Self
+    where
+        S: Send + Sync + 'static,
+        I: Message + Default + 'static,
+        O: 'static,
+        M: Message + 'static,
+    {
         let service = Arc::clone(service);
         self.with(name, move |request, limits| {
             let bound = Bound { service: Arc::clone(&service), function };
-            if !request.headers().contains_key(unary::ENCODING) {
-                return Box::pin(bound.stream_plainly(request, limits).map(Ok));
-            }
-            let mut server = limits.server(Codec::default());
-            Box::pin(async move { Ok(server.streaming(bound, request).await) })
+            Box::pin(
+                bound
+                    .stream(request, limits, parts)
+                    .map(|it| Ok(it.unwrap_or_else(Status::into_http))),
+            )
         })
     }
 
@@ -170,30 +192,26 @@ pub(super) struct Bound<S, I, O> {
     pub(super) function: Function<S, I, O>,
 }
 
-impl<S, I, O, M> Bound<S, Streaming<I>, O>
-where
-    I: Message + Default + 'static,
-    O: Stream<Item = Result<M, Status>> + Send + 'static,
-    M: Message + 'static,
-{
-    async fn stream_plainly(
+impl<S, I: Message + Default + 'static, O> Bound<S, Streaming<I>, O> {
+    async fn stream<M: Message + 'static>(
         self,
         request: http::Request<Body>,
         limits: MessageLimits,
-    ) -> http::Response<Body> {
-        let decoder = Codec::<M, I>::default().decoder();
-        let request =
-            request.map(|body| Streaming::new_request(decoder, body, None, Some(limits.request)));
+        parts: IntoParts<O, M>,
+    ) -> Result<http::Response<Body>, Status> {
+        let (decoder, encoding) =
+            (Codec::<M, I>::default().decoder(), gzip::of_request(request.headers())?);
+        let request = request
+            .map(|body| Streaming::new_request(decoder, body, encoding, Some(limits.request)));
         let (metadata, messages, _) =
-            match (self.function)(&self.service, Request::from_http(request)).await {
-                Ok(response) => response.into_parts(),
-                Err(status) => return status.into_http(),
-            };
-        let mut response =
-            http::Response::new(ReplyStream::new(Box::pin(messages), limits.response));
-        *response.headers_mut() = metadata.into_headers();
-        response.headers_mut().insert(http::header::CONTENT_TYPE, GRPC_CONTENT_TYPE);
-        response.map(Body::new)
+            (self.function)(&self.service, Request::from_http(request)).await?.into_parts();
+        let mut response = http::Response::new(ReplyStream::new(
+            parts(messages),
+            limits.response,
+            encoding.is_some(),
+        ));
+        *response.headers_mut() = gzip::response_headers(metadata, encoding.is_some());
+        Ok(response.map(Body::new))
     }
 }
 

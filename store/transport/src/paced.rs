@@ -53,7 +53,9 @@ impl<C: AsyncRead + Unpin> AsyncRead for Paced<C> {
         }
         ready!(self.poll_pause(context));
         ready!(Pin::new(&mut self.connection).poll_read(context, buffer))?;
-        self.burst_bytes = burst_bytes.saturating_add(buffer.filled().len() - before);
+        let bytes = buffer.filled().len() - before;
+        self.burst_bytes = burst_bytes.saturating_add(bytes);
+        self.account.note_received(bytes);
         Poll::Ready(Ok(()))
     }
 }

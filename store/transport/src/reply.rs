@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use bytes::{BufMut, Bytes};
+use detcd_budget::Account;
 use http::{HeaderMap, HeaderValue};
 use http_body::Frame;
 use prost::Message;
@@ -49,7 +50,15 @@ pub(super) fn checked_length(size: usize, bytes_max: usize) -> Result<u32, Statu
     })
 }
 
-/// The error for a result that would have to be in memory as a whole.
+/// The error for a call that has no room now. etcd's Go client and jetcd repeat reads and watches after this code.
+/// Go's client would not repeat a read if the text were exactly etcd's `too many requests`.
+pub fn lacks_memory() -> Status {
+    Status::unavailable(
+        "etcdserver: too many requests for the free memory; try again later, or add memory",
+    )
+}
+
+/// The error for a result that must be in memory as a whole, and would not even fit alone.
 pub fn exceeds_budget() -> Status {
     Status::resource_exhausted(
         "etcdserver: the result exceeds the free memory budget; \
@@ -70,6 +79,8 @@ pub(super) struct ReplyBody {
     /// The length in the prefix; `None` after the first part.
     length: Option<u32>,
     unsent: usize,
+    /// The whole message with its prefix, if it is compressed.
+    compressed: Option<Bytes>,
     has_ended: bool,
 }
 
@@ -77,21 +88,35 @@ impl ReplyBody {
     pub(super) fn new(reply: Box<dyn Reply>, bytes_max: usize) -> Result<Self, Status> {
         let size = reply.size();
         let length = checked_length(size, bytes_max)?;
-        Ok(Self { reply: Some(reply), length: Some(length), unsent: size, has_ended: false })
+        Ok(Self {
+            reply: Some(reply),
+            length: Some(length),
+            unsent: size,
+            compressed: None,
+            has_ended: false,
+        })
     }
 
     pub(super) fn has_several_parts(&self) -> bool {
         self.reply.as_ref().is_some_and(|reply| PREFIX_BYTES + self.unsent > reply.part_size())
     }
 
-    /// The whole message without its prefix.
-    pub(super) async fn into_message(mut self) -> Result<Bytes, Status> {
+    /// Compresses the message, unless the client has no spare memory for all its parts.
+    pub(super) async fn compress(&mut self, account: &Account) -> Result<(), Status> {
+        let mut copies = account.result();
+        copies.set(2 * self.unsent);
+        if self.has_several_parts() && !copies.has_spare_room() {
+            return Ok(());
+        }
         let mut message = Vec::with_capacity(self.unsent);
         while let Some(reply) = &mut self.reply {
             poll_fn(|context| reply.poll_part(context)).await?;
             self.append_part(&mut message);
         }
-        Ok(message.into())
+        let mut compressed = Vec::new();
+        super::gzip::append(&message, &mut compressed)?;
+        self.compressed = Some(compressed.into());
+        Ok(())
     }
 
     fn next_part(&mut self) -> Option<Bytes> {
@@ -127,7 +152,7 @@ impl http_body::Body for ReplyBody {
         if let Some(reply) = &mut self.reply {
             ready!(reply.poll_part(context))?;
         }
-        if let Some(part) = self.next_part() {
+        if let Some(part) = self.compressed.take().or_else(|| self.next_part()) {
             return Poll::Ready(Some(Ok(Frame::data(part))));
         }
         if std::mem::replace(&mut self.has_ended, true) {

@@ -1,4 +1,4 @@
-//! Encodes the responses of a stream without compression.
+//! Encodes the responses of a stream.
 //!
 //! tonic's encoder would keep a buffer for the largest message until the stream ends.
 
@@ -18,24 +18,43 @@ use super::reply::{PREFIX_BYTES, checked_length};
 /// Messages that are ready at the same time are sent together, up to this size.
 const BATCH_BYTES: usize = 32 << 10;
 
+/// Some fields of a message, and the encoded size of the fields that the next parts add to it.
+pub(super) type Part<M> = (M, usize);
+
 pub(super) struct ReplyStream<M> {
     /// `None` after the last message.
-    messages: Option<BoxStream<'static, Result<M, Status>>>,
+    messages: Option<BoxStream<'static, Result<Part<M>, Status>>>,
     /// The status that has yet to be sent.
     end: Option<Status>,
     bytes_max: usize,
+    is_gzip: bool,
+    /// The size of the parts that the current message still lacks.
+    unsent: usize,
 }
 
 impl<M: Message> ReplyStream<M> {
-    pub(super) fn new(messages: BoxStream<'static, Result<M, Status>>, bytes_max: usize) -> Self {
-        Self { messages: Some(messages), end: None, bytes_max }
+    pub(super) fn new(
+        messages: BoxStream<'static, Result<Part<M>, Status>>,
+        bytes_max: usize,
+        is_gzip: bool,
+    ) -> Self {
+        Self { messages: Some(messages), end: None, bytes_max, is_gzip, unsent: 0 }
     }
 
-    fn append(&self, message: &M, batch: &mut Vec<u8>) -> Result<(), Status> {
-        let length = checked_length(message.encoded_len(), self.bytes_max)?;
-        batch.reserve(PREFIX_BYTES + length as usize);
-        batch.put_u8(0);
-        batch.put_u32(length);
+    fn append(&mut self, (message, rest): &Part<M>, batch: &mut Vec<u8>) -> Result<(), Status> {
+        let size = message.encoded_len();
+        batch.reserve(PREFIX_BYTES + size);
+        match std::mem::replace(&mut self.unsent, *rest) {
+            0 => {
+                let length = checked_length(size + rest, self.bytes_max)?;
+                if self.is_gzip && *rest == 0 {
+                    return super::gzip::append(&message.encode_to_vec(), batch);
+                }
+                batch.put_u8(0);
+                batch.put_u32(length);
+            }
+            unsent => assert_eq!(unsent, size + rest, "the parts must have the announced size"),
+        }
         message.encode_raw(batch);
         Ok(())
     }

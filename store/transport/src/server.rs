@@ -153,6 +153,12 @@ impl Server {
                 }
             };
             pause = Pause::default();
+            if !self.budget.as_ref().is_none_or(Budget::admits_connection) {
+                if refusals.is_due() {
+                    tracing::warn!("refusing clients: almost no memory is free");
+                }
+                continue;
+            }
             let Some(place) = self.admission.enter().await else {
                 if refusals.is_due() {
                     let connections_max = self.options.connections_max;

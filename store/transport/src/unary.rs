@@ -1,28 +1,28 @@
 //! Answers unary gRPC calls.
 //!
 //! Nearly every request is one uncompressed message in one HTTP/2 frame. Such a request is decoded directly, and the
-//! response is encoded into buffers of the right size. tonic handles all other requests.
+//! response is encoded into buffers of the right size. tonic decodes all other requests.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use detcd_api::Error;
-use detcd_budget::{Account, Charge};
+use detcd_budget::Account;
 use futures_util::future::BoxFuture;
-use futures_util::{StreamExt, stream};
-use http::{HeaderName, header};
+use futures_util::{FutureExt, StreamExt, stream};
 use http_body::Frame;
 use http_body_util::{BodyExt, BodyStream, StreamBody};
 use prost::Message;
 use tonic::body::Body;
-use tonic::metadata::{GRPC_CONTENT_TYPE, MetadataMap};
-use tonic::{Request, Response, Status};
+use tonic::metadata::MetadataMap;
+use tonic::{Request, Status, Streaming};
 
 use super::Verbatim;
+use super::gzip::{self, ENCODING};
 use super::methods::{Bound, MessageLimits};
-use super::reply::{PREFIX_BYTES, Reply, ReplyBody, SeveralParts, exceeds_budget};
+use super::reply::{PREFIX_BYTES, Reply, ReplyBody, SeveralParts, lacks_memory};
 
-pub(super) const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
+/// Deflate expands its input at most this many times.
+const EXPANSION_MAX: usize = 1032;
 
 type Executing<'a> = BoxFuture<'a, Result<(MetadataMap, Box<dyn Reply>), Status>>;
 type Read = Option<Result<Frame<Bytes>, Status>>;
@@ -61,25 +61,33 @@ pub(super) async fn answer(
     mut request: http::Request<Body>,
     limits: MessageLimits,
 ) -> http::Response<Body> {
-    let message = match take_plain_message(&mut request, limits.request).await {
-        Ok(message) => message,
-        Err(bytes) => return answer_with_tonic(method, request, bytes, limits).await,
-    };
-    let reply = method.call(Request::from_http(request.map(|_| message))).await;
-    match reply
-        .and_then(|(metadata, reply)| Ok((metadata, ReplyBody::new(reply, limits.response)?)))
-    {
-        Ok((metadata, body)) => {
-            let mut response = http::Response::new(body);
-            *response.headers_mut() = metadata.into_headers();
-            if response.body().has_several_parts() {
-                response.extensions_mut().insert(SeveralParts);
-            }
-            response.headers_mut().insert(header::CONTENT_TYPE, GRPC_CONTENT_TYPE);
-            response.map(Body::new)
+    let answer = match take_plain_message(&mut request, limits.request).await {
+        Ok(message) => {
+            execute(&*method, request.map(|_| message), limits).await.map(|it| respond(it, false))
         }
-        Err(status) => status.into_http(),
+        Err(bytes) => Box::pin(answer_any(&*method, request, bytes, limits)).await,
+    };
+    answer.unwrap_or_else(Status::into_http)
+}
+
+fn execute(
+    method: &dyn Method,
+    request: http::Request<Bytes>,
+    limits: MessageLimits,
+) -> impl Future<Output = Result<(MetadataMap, ReplyBody), Status>> {
+    method.call(Request::from_http(request)).map(move |reply| {
+        let (metadata, reply) = reply?;
+        Ok((metadata, ReplyBody::new(reply, limits.response)?))
+    })
+}
+
+fn respond((metadata, body): (MetadataMap, ReplyBody), is_gzip: bool) -> http::Response<Body> {
+    let mut response = http::Response::new(body);
+    *response.headers_mut() = gzip::response_headers(metadata, is_gzip);
+    if response.body().has_several_parts() {
+        response.extensions_mut().insert(SeveralParts);
     }
+    response.map(Body::new)
 }
 
 /// Returns the request's message if the body is one frame with exactly one uncompressed message of at most `bytes_max`
@@ -131,46 +139,31 @@ fn plain_message(data: &[u8], bytes_max: usize) -> Option<&[u8]> {
     (*compressed == 0 && length == message.len() && length <= bytes_max).then_some(message)
 }
 
-fn answer_with_tonic(
-    method: Arc<dyn Method>,
+/// Answers a request that is compressed or has several frames.
+async fn answer_any(
+    method: &dyn Method,
     request: http::Request<Body>,
     announced_bytes: usize,
     limits: MessageLimits,
-) -> BoxFuture<'static, http::Response<Body>> {
-    Box::pin(async move {
-        let account = request.extensions().get::<Account>().cloned().unwrap_or_default();
-        let Ok(announced) = account.admit(announced_bytes) else {
-            return Status::from(Error::RequestTooManyRequests).into_http();
-        };
-        let bound = Bound {
-            service: Arc::new(Untyped { method, limits, account, announced }),
-            function: |untyped: &Untyped, request| Box::pin(untyped.call(request)),
-        };
-        limits.server(Verbatim).unary(bound, request).await
-    })
-}
-
-/// A method that takes and returns encoded messages.
-struct Untyped {
-    method: Arc<dyn Method>,
-    limits: MessageLimits,
-    account: Account,
-    announced: Charge,
-}
-
-impl Untyped {
-    async fn call(&self, request: Request<Bytes>) -> Result<Response<Bytes>, Status> {
-        let _decompressed =
-            self.account.call(request.get_ref().len().saturating_sub(self.announced.bytes()));
-        let (metadata, reply) = self.method.call(request).await?;
-        let (size, mut copies) = (reply.size(), self.account.result());
-        let body = ReplyBody::new(reply, self.limits.response)?;
-        // Only reads have several parts. A write has happened, so its response must not be refused.
-        if body.has_several_parts() {
-            copies.grow(2 * size).map_err(|_| exceeds_budget())?;
-        }
-        Ok(Response::from_parts(metadata, body.into_message().await?, http::Extensions::new()))
+) -> Result<http::Response<Body>, Status> {
+    let (head, body) = request.into_parts();
+    let account = head.extensions.get::<Account>().cloned().unwrap_or_default();
+    let encoding = gzip::of_request(&head.headers)?;
+    let bytes_max = announced_bytes.saturating_mul(encoding.map_or(1, |_| EXPANSION_MAX));
+    let mut charge =
+        account.receive(bytes_max.min(limits.request)).await.map_err(|_| lacks_memory())?;
+    let mut messages = Streaming::new_request(Verbatim, body, encoding, Some(limits.request));
+    let message =
+        messages.message().await?.ok_or_else(|| Status::internal("Missing request message."))?;
+    messages.trailers().await?;
+    drop(messages);
+    charge.set(message.len());
+    charge.settle();
+    let mut answer = execute(method, http::Request::from_parts(head, message), limits).await?;
+    if encoding.is_some() {
+        answer.1.compress(&account).await?;
     }
+    Ok(respond(answer, encoding.is_some()))
 }
 
 #[cfg(test)]
@@ -178,10 +171,9 @@ mod tests {
     use std::time::Duration;
 
     use detcd_runtime::tokio::TokioRuntime;
-    use futures_util::FutureExt;
     use http_body_util::Full;
     use openraft_rt::AsyncRuntime;
-    use tonic::Code;
+    use tonic::{Code, Response};
 
     use super::*;
     use crate::{TIMEOUT, within_deadline};

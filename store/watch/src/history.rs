@@ -4,7 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use detcd_machine::{Event, KeyValue, Revision};
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, ready};
+use futures_util::{FutureExt, TryFutureExt};
+
+/// Previous values of changed keys, by the revision that wrote them.
+pub type Previous = BTreeMap<Revision, Arc<KeyValue>>;
+
+/// Reads the values at the first of some sorted revisions, up to about one chunk. Also yields how many revisions it
+/// has covered, which is at least one.
+pub type Step<'a> = BoxFuture<'a, Result<(usize, Previous), HistoryError>>;
 
 /// Gives watchers read access to past revisions.
 ///
@@ -33,7 +41,43 @@ pub trait History: Send + Sync + 'static {
     fn previous(
         &self,
         revisions: Vec<Revision>,
-    ) -> BoxFuture<'static, Result<BTreeMap<Revision, Arc<KeyValue>>, HistoryError>>;
+    ) -> BoxFuture<'static, Result<Previous, HistoryError>>;
+
+    /// Like [`Self::events`], but may return `None` if the first revision alone exceeds the limits.
+    fn bounded_events(
+        &self,
+        from: i64,
+        to: i64,
+        revisions_max: usize,
+        bytes_max: usize,
+    ) -> BoxFuture<'static, Result<Option<Batch>, HistoryError>> {
+        self.events(from, to, revisions_max, bytes_max).map_ok(Some).boxed()
+    }
+
+    /// One step of [`Self::previous`].
+    fn previous_step<'a>(&'a self, revisions: &'a [Revision]) -> Step<'a> {
+        self.previous(revisions.to_vec()).map_ok(|values| (revisions.len(), values)).boxed()
+    }
+
+    /// Keeps the values at the sorted `revisions` readable, except for those that are already compacted.
+    fn freeze<'a>(
+        &'a self,
+        revisions: &'a [Revision],
+    ) -> BoxFuture<'a, Result<Box<dyn FrozenValues>, HistoryError>> {
+        self.previous(revisions.to_vec()).map_ok(|values| Box::new(values) as _).boxed()
+    }
+}
+
+/// Values that are the same at each read, whatever is compacted meanwhile.
+pub trait FrozenValues: Send + Sync {
+    fn step<'a>(&'a self, revisions: &'a [Revision]) -> Step<'a>;
+}
+
+impl FrozenValues for Previous {
+    fn step<'a>(&'a self, revisions: &'a [Revision]) -> Step<'a> {
+        let values = revisions.iter().filter_map(|at| Some((*at, Arc::clone(self.get(at)?))));
+        ready(Ok((revisions.len(), values.collect()))).boxed()
+    }
 }
 
 /// The events of a contiguous range of revisions.

@@ -1,11 +1,11 @@
 //! Reads the history for a stream, within the memory and the turns of its client.
 
 use detcd_budget::{Account, Charge};
-use detcd_machine::KeyValue;
 
 use super::catch_up::Reading;
 use super::history::{Batch, HistoryError};
 use super::hub::Hub;
+use super::queue::memory_of;
 
 /// The number of revisions whose previous values are measured together.
 const MEASURED_REVISIONS: usize = 8;
@@ -17,27 +17,42 @@ pub(super) async fn read(
     wants_previous: bool,
 ) -> Result<(Batch, Charge), HistoryError> {
     let limits = hub.limits();
-    let _turn = account.stream_turn(limits.batch_bytes_max).await;
-    let mut batch =
-        hub.history().events(from, to, limits.batch_revisions_max, limits.batch_bytes_max).await?;
+    let (history, revisions, bytes) =
+        (hub.history(), limits.batch_revisions_max, limits.batch_bytes_max);
+    let turn = account.stream_turn(bytes).await;
+    let (mut batch, _turn) = match history.bounded_events(from, to, revisions, bytes).await? {
+        Some(batch) => (batch, turn),
+        None => {
+            drop(turn);
+            let turn = account.sole_stream_turn(bytes).await;
+            (history.events(from, from, revisions, usize::MAX).await?, turn)
+        }
+    };
     if wants_previous {
         limit_previous_values(&hub, &mut batch, from).await;
     }
     let events = batch.revisions.iter().flat_map(|(_, events)| events);
-    let charge = account.response(events.map(|event| size(&event.kv)).sum());
+    let charge = account.events(events.map(|event| memory_of(&event.kv)).sum());
     Ok((batch, charge))
 }
 
-/// Shortens a batch whose events bring large previous values. Its size includes only the values since `from`.
+/// Shortens a batch whose events bring large previous values, because many clients accept only responses of 4 MiB. The
+/// batch's size includes only the values since `from`.
 async fn limit_previous_values(hub: &Hub, batch: &mut Batch, from: i64) {
     let mut bytes = 0;
     for end in (MEASURED_REVISIONS..batch.revisions.len()).step_by(MEASURED_REVISIONS) {
         let events = batch.revisions[end - MEASURED_REVISIONS..end].iter().flat_map(|it| &it.1);
-        let older: Vec<_> = events.filter_map(|it| it.prev).filter(|it| it.main < from).collect();
-        if !older.is_empty() {
-            // Sending the events reports an error.
-            let values = hub.history().previous(older).await.unwrap_or_default();
-            bytes += values.values().map(|kv| size(kv)).sum::<usize>();
+        let mut older: Vec<_> =
+            events.filter_map(|it| it.prev).filter(|it| it.main < from).collect();
+        older.sort_unstable();
+        let mut rest = &older[..];
+        // Sending the events reports an error.
+        while !rest.is_empty()
+            && bytes <= hub.limits().batch_bytes_max
+            && let Ok((count, values)) = hub.history().previous_step(rest).await
+        {
+            bytes += values.values().map(|kv| kv.key.len() + kv.value.len()).sum::<usize>();
+            rest = &rest[count..];
         }
         if bytes > hub.limits().batch_bytes_max {
             batch.revisions.truncate(end);
@@ -45,8 +60,4 @@ async fn limit_previous_values(hub: &Hub, batch: &mut Batch, from: i64) {
             return;
         }
     }
-}
-
-fn size(kv: &KeyValue) -> usize {
-    kv.key.len() + kv.value.len()
 }

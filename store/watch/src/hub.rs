@@ -9,7 +9,7 @@ use detcd_telemetry::meter::counter;
 use prometheus::IntCounter;
 
 use super::history::History;
-use super::index::{Index, Synced};
+use super::index::{Index, MATCHED_EVENTS_MAX, Synced};
 use super::queue::{Delivery, Lagging, Output, Queue, Suspended};
 use super::range::KeyRange;
 use super::subscription::{NO_WATCHER, Subscription};
@@ -175,11 +175,16 @@ impl Hub {
         let foreign = events.iter().map(|event| event.kv.mod_revision).find(|own| *own != revision);
         assert!(foreign.is_none(), "an event of {foreign:?} is published as one of {revision}");
         state.revision = revision;
-        for (id, (watcher, events)) in state.index.matches(revision, events) {
-            let delivered = state.queue(id).offer(Delivery { watcher, revision, events });
-            if !delivered {
-                state.index.remove(id);
+        if events.len() <= MATCHED_EVENTS_MAX {
+            for (_, (watcher, events)) in state.index.matches(revision, events) {
+                state.offer(Delivery { watcher, revision, events });
             }
+            return;
+        }
+        // Only the watchers with room in the budget keep their lists of events.
+        for (watcher, span) in state.index.spans(revision, events) {
+            let events = events[span].iter().filter(|it| watcher.wants(it)).cloned().collect();
+            state.offer(Delivery { watcher, revision, events });
         }
     }
 
@@ -362,6 +367,13 @@ pub(super) enum Promise {
 impl State {
     fn queue(&self, id: WatcherId) -> &Arc<Queue> {
         self.queues.get(&id.stream).expect("a stream is known as long as it has watchers")
+    }
+
+    fn offer(&mut self, delivery: Delivery) {
+        let id = delivery.watcher.id;
+        if !self.queue(id).offer(delivery) {
+            self.index.remove(id);
+        }
     }
 
     /// Removes a synced or lagging watcher, and returns where it would have to resume.

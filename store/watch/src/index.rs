@@ -1,6 +1,7 @@
 //! Finds the watchers of a key without checking all watchers.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -9,6 +10,9 @@ use detcd_machine::Event;
 use super::interval_tree::IntervalTree;
 use super::range::KeyRange;
 use super::watcher::{Watcher, WatcherId};
+
+/// The most events that are matched with all watchers at once.
+pub(super) const MATCHED_EVENTS_MAX: usize = 256;
 
 /// A watcher that gets revisions when they are published.
 #[derive(Debug)]
@@ -100,5 +104,22 @@ impl Index {
             matches.push((id, (Arc::clone(watcher), events)));
         }
         matches
+    }
+
+    /// Like [`Self::matches`], but returns only the part of `events` in which each watcher's events lie.
+    pub(super) fn spans(
+        &self,
+        revision: i64,
+        events: &[Event],
+    ) -> Vec<(Arc<Watcher>, Range<usize>)> {
+        let mut spans = BTreeMap::new();
+        for (start, chunk) in
+            (0..).step_by(MATCHED_EVENTS_MAX).zip(events.chunks(MATCHED_EVENTS_MAX))
+        {
+            for (id, (watcher, _)) in self.matches(revision, chunk) {
+                spans.entry(id).or_insert((watcher, start..start)).1.end = start + chunk.len();
+            }
+        }
+        spans.into_values().collect()
     }
 }

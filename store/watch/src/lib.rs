@@ -28,6 +28,7 @@
 //! history. While 16 messages without events wait in a queue, its stream reads no further request. So a client that
 //! does not read its responses costs only its queue, one read of the history, and a few groups of responses.
 //! All of these count towards the memory budget of the connection. Without room in it, watchers lag and wait.
+//! A large response is produced in parts.
 //!
 //! [`Subscription`] makes the decisions for a stream and never waits. One task per stream reads the requests and sends
 //! the responses.
@@ -39,11 +40,13 @@ mod hub;
 mod index;
 mod interval_tree;
 mod meter;
+mod parts;
 mod queue;
 mod range;
 mod response;
 mod response_stream;
 mod roster;
+mod sender;
 mod service;
 mod session;
 mod subscription;
@@ -52,7 +55,7 @@ mod sync;
 mod watcher;
 
 pub use self::catch_up::Reading;
-pub use self::history::{Batch, History, HistoryError};
+pub use self::history::{Batch, FrozenValues, History, HistoryError, Previous, Step};
 pub use self::hub::{Counts, Hub, Limits, WatcherStatus};
 pub use self::queue::{Delivery, Output};
 pub use self::range::{End, KeyRange, Span};

@@ -5,7 +5,7 @@ use std::sync::{Arc, PoisonError};
 
 use detcd_api::Error;
 use detcd_budget::Charge;
-use detcd_machine::Event;
+use detcd_machine::{Event, KeyValue};
 use tokio::sync::Notify;
 
 use super::sync::{Mutex, MutexGuard};
@@ -13,8 +13,12 @@ use super::watcher::Watcher;
 
 /// Approximate memory of each message and each event, in addition to its key and value.
 const OVERHEAD_BYTES: usize = 128;
-/// A queue may reach this size even if its connection has no room, so that a client that keeps up gets small events.
+/// A queue may reach this size even without spare memory, so that a client that keeps up gets small events.
 const GUARANTEED_BYTES: usize = 16 << 10;
+
+pub(super) fn memory_of(kv: &KeyValue) -> usize {
+    kv.key.len() + kv.value.len() + OVERHEAD_BYTES
+}
 
 /// A message for the client of a stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,9 +84,7 @@ impl Delivery {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        let event_bytes =
-            |event: &Event| event.kv.key.len() + event.kv.value.len() + OVERHEAD_BYTES;
-        OVERHEAD_BYTES + self.events.iter().map(event_bytes).sum::<usize>()
+        OVERHEAD_BYTES + self.events.iter().map(|event| memory_of(&event.kv)).sum::<usize>()
     }
 }
 
@@ -167,7 +169,8 @@ impl Queue {
         let mut state = self.state();
         let has_room = state.bytes < self.bytes_max
             && (state.charge.has_spare_room()
-                || state.bytes + delivery.bytes() <= GUARANTEED_BYTES);
+                || state.bytes + delivery.bytes() <= GUARANTEED_BYTES
+                    && state.charge.has_room_for_small_events());
         if has_room {
             state.push(Output::Events(delivery));
         } else {

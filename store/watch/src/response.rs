@@ -1,20 +1,15 @@
 //! Converts queued messages to gRPC responses, without side effects.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
 use detcd_api::etcdserverpb::{ResponseHeader, WatchResponse};
 use detcd_api::mvccpb;
 use detcd_convert::messages;
-use detcd_machine::{Event, EventKind, KeyValue, Revision};
+use detcd_machine::{Event, EventKind, Revision};
 use prost::Message;
 use prost::encoding::encoded_len_varint;
 
+use super::history::Previous;
 use super::queue::{Delivery, Output};
 use super::subscription::NO_WATCHER;
-
-/// Previous values of changed keys, by the revision that wrote them.
-pub(super) type Previous = BTreeMap<Revision, Arc<KeyValue>>;
 
 /// Converts a message to a response. `header` identifies the member, and the message supplies the revision. `previous`
 /// contains the previous values that the events refer to.
@@ -53,7 +48,7 @@ pub(super) fn response(
     }
 }
 
-fn wire_event(event: &Event, previous: &Previous) -> mvccpb::Event {
+pub(super) fn wire_event(event: &Event, previous: &Previous) -> mvccpb::Event {
     let kv = match event.kind {
         EventKind::Put => messages::key_value(&event.kv),
         // A deletion event contains only the key and the revision.
@@ -72,7 +67,7 @@ fn wire_event(event: &Event, previous: &Previous) -> mvccpb::Event {
     mvccpb::Event { r#type: kind.into(), kv: Some(kv), prev_kv }
 }
 
-/// Returns the revisions to fetch for the events' `prev_kv` fields; empty if the watcher did not ask for `prev_kv`.
+/// Returns the sorted revisions of the events' `prev_kv` fields; empty if the watcher did not ask for `prev_kv`.
 /// Events at or before `compact_revision` are sent without a previous value.
 pub(super) fn previous_needed(
     delivery: &Delivery,
@@ -83,7 +78,10 @@ pub(super) fn previous_needed(
     }
     let compact_revision = compact_revision();
     let whole = |event: &&Event| event.kv.mod_revision > compact_revision;
-    delivery.events.iter().filter(whole).filter_map(|event| event.prev).collect()
+    let mut needed =
+        Vec::from_iter(delivery.events.iter().filter(whole).filter_map(|event| event.prev));
+    needed.sort_unstable();
+    needed
 }
 
 /// Splits a response into fragments smaller than `bytes_max`. A single event is never split, so its fragment may
@@ -114,8 +112,8 @@ pub fn fragments(response: WatchResponse, bytes_max: usize) -> Vec<WatchResponse
     fragments
 }
 
-/// The encoded size of one element of `events`: one byte for the tag, the length, and the message itself.
-fn field_bytes(message_bytes: usize) -> usize {
+/// The encoded size of a field that holds a message: one byte for the tag, the length, and the message itself.
+pub(super) fn field_bytes(message_bytes: usize) -> usize {
     1 + encoded_len_varint(message_bytes as u64) + message_bytes
 }
 

@@ -19,17 +19,25 @@ pub(super) struct Roster<W = Arc<Watcher>> {
     /// The watchers that want progress notifications. `true` means that the watcher got events since the last
     /// [`Roster::take_silent`].
     notified: BTreeMap<i64, bool>,
+    /// The memory of the watchers.
+    pub(super) bytes: usize,
 }
 
 impl<W> Default for Roster<W> {
     fn default() -> Self {
-        Self { watchers: BTreeMap::new(), starts: BTreeSet::new(), notified: BTreeMap::new() }
+        Self {
+            watchers: BTreeMap::new(),
+            starts: BTreeSet::new(),
+            notified: BTreeMap::new(),
+            bytes: 0,
+        }
     }
 }
 
 impl<W: Deref<Target = Watcher>> Roster<W> {
     pub(super) fn insert(&mut self, watcher: W) {
         let (id, start, wants_progress) = key(&watcher);
+        self.bytes += watcher.memory_bytes();
         let replaced = self.watchers.insert(id, watcher);
         assert!(replaced.is_none(), "watcher {id} is already there");
         if start != 0 {
@@ -44,6 +52,7 @@ impl<W: Deref<Target = Watcher>> Roster<W> {
     pub(super) fn remove(&mut self, watch_id: i64) -> bool {
         let Some(watcher) = self.watchers.remove(&watch_id) else { return false };
         let (id, start, _) = key(&watcher);
+        self.bytes -= watcher.memory_bytes();
         self.starts.remove(&(start, id));
         self.notified.remove(&id);
         let listed = self.starts.len().max(self.notified.len());

@@ -2,19 +2,20 @@
 //!
 //! One task serves a stream. The subscription makes all decisions, and this module does all the waiting.
 
+use std::collections::VecDeque;
 use std::future::pending;
 use std::pin::pin;
 
 use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
-use detcd_api::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
+use detcd_api::etcdserverpb::{WatchCreateRequest, WatchRequest};
 use detcd_budget::{Account, Charge, in_own_task};
-use detcd_machine::Revision;
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, Either, select};
 use futures_util::{FutureExt, Stream, StreamExt};
+use prost::Message;
 use tokio::sync::mpsc;
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
@@ -23,10 +24,9 @@ use super::catch_up::Reading;
 use super::history::{Batch, HistoryError};
 use super::history_read;
 use super::hub::Permit;
-use super::queue::Output;
 use super::range::KeyRange;
-use super::response::{Previous, fragments, previous_needed, response};
-use super::response_stream::Group;
+use super::response_stream::Sent;
+use super::sender::Sender;
 use super::service::WatchService;
 use super::subscription::Subscription;
 use super::watcher::Interest;
@@ -34,16 +34,8 @@ use super::watcher::Interest;
 /// The task stops reading requests while this many control messages (those without events) are queued.
 const CONTROL_COUNT_MAX: usize = 16;
 
-/// Maximum number of queued messages that are sent as one group.
-const GROUP_MESSAGES_MAX: usize = 128;
-/// A group takes no further message once it has this size.
-const GROUP_BYTES_MAX: usize = 64 << 10;
-
 /// How often the permission for a new watcher is checked if permissions keep changing meanwhile.
 const CHECKS_MAX: usize = 8;
-
-/// The approximate memory of a watcher.
-const WATCHER_BYTES: usize = 512;
 
 /// Serves one Watch stream: passes requests to its `Subscription` and sends the responses.
 pub(super) struct Session<R> {
@@ -60,9 +52,11 @@ pub(super) struct Session<R> {
     grace_period: Option<BoxFuture<'static, u64>>,
     /// The stream ends for this reason when its queue is empty.
     refusal: Option<Error>,
+    /// A new watcher that waits for memory, and the requests after it.
+    postponed: VecDeque<(WatchRequest, Charge)>,
 }
 
-type Responses = mpsc::Sender<Group>;
+type Responses = mpsc::Sender<Sent>;
 
 /// A completed read of the history.
 type Read = (Reading, Result<(Batch, Charge), HistoryError>);
@@ -70,16 +64,17 @@ type Read = (Reading, Result<(Batch, Charge), HistoryError>);
 impl<R: Runtime> Session<R> {
     pub(super) fn new(service: WatchService<R>, account: Account, metadata: MetadataMap) -> Self {
         let subscription = service.hub.subscribe();
-        subscription.queue.charge_to(account.response(0));
+        subscription.queue.charge_to(account.events(0));
         Self {
             service,
             metadata,
             subscription,
-            watchers: account.call(0),
+            watchers: account.watchers(),
             kept: Charge::default(),
             wants_previous: false,
             grace_period: None,
             refusal: None,
+            postponed: VecDeque::new(),
             account,
         }
     }
@@ -96,18 +91,22 @@ impl<R: Runtime> Session<R> {
         let mut ends = pin!(ends(responses, &stop, self.leader_lost()));
         let mut reading: Option<BoxFuture<'static, Read>> = None;
         let mut tick: Option<BoxFuture<'static, ()>> = None;
+        let mut room: Option<BoxFuture<'static, ()>> = None;
         let mut requests_open = true;
         loop {
             self.follow_permissions(0)?;
             if reading.is_none() {
                 reading = self.subscription.next_reading().map(|next| self.read(next));
             }
-            self.watchers.set(self.subscription.watcher_count() * WATCHER_BYTES);
+            self.watchers.set(self.subscription.watcher_bytes());
             if self.subscription.kept.is_none() {
                 self.kept.set(0);
             }
             if tick.is_none() && self.subscription.wants_ticks() {
                 tick = Some(Box::pin(R::sleep(self.service.options.interval::<R>())));
+            }
+            if room.is_none() && !self.postponed.is_empty() {
+                room = Some(self.account.clone().room_for_watcher().boxed());
             }
             let accepts = requests_open
                 && self.refusal.is_none()
@@ -125,7 +124,13 @@ impl<R: Runtime> Session<R> {
                     self.grace_period = None;
                     self.follow_permissions(overdue)?;
                 }
+                () = finished(&mut room) => {
+                    room = None;
+                    let (request, _) = self.postponed.pop_front().expect("a request has waited for the room");
+                    self.accept(request).await;
+                }
                 request = requests.next(), if accepts => match request {
+                    Some(Ok(request)) if self.must_wait(&request) => self.postpone(request)?,
                     Some(request) => self.accept(request.map_err(broken)?).await,
                     None => requests_open = false,
                 },
@@ -135,8 +140,14 @@ impl<R: Runtime> Session<R> {
                 }
                 permit = responses.reserve(), if sends => {
                     let Ok(permit) = permit else { return Ok(()) };
-                    let group = self.next_group().await?;
-                    permit.send(Ok(group));
+                    // A wait that is not polled would hold up the connection's other streams.
+                    room = None;
+                    let sender = Sender { service: &self.service, account: &self.account, responses };
+                    let sending = pin!(sender.send(&mut self.subscription, permit));
+                    match select(sending, &mut ends).await {
+                        Either::Left((sent, _)) => sent?,
+                        Either::Right((end, _)) => return end,
+                    }
                 }
                 () = self.subscription.changed() => {}
             }
@@ -147,7 +158,7 @@ impl<R: Runtime> Session<R> {
     fn follow_permissions(&mut self, overdue: u64) -> Result<(), Status> {
         self.subscription.retry_progress();
         if self.subscription.queue.suspended_count() == 0 {
-            self.grace_period = None;
+            (self.grace_period, self.refusal) = (None, None);
         } else if self.refusal.is_none() {
             self.refusal = self.subscription.review_suspended(overdue).err();
             self.grace_period.get_or_insert_with(|| {
@@ -171,6 +182,24 @@ impl<R: Runtime> Session<R> {
         }
     }
 
+    /// Requests keep their order, except that a cancellation may free the memory for which they wait.
+    fn must_wait(&self, request: &WatchRequest) -> bool {
+        match &request.request_union {
+            Some(RequestUnion::CancelRequest(it)) if self.subscription.knows(it.watch_id) => false,
+            Some(RequestUnion::CreateRequest(_)) if self.account.admit_stream(0).is_err() => true,
+            _ => !self.postponed.is_empty(),
+        }
+    }
+
+    fn postpone(&mut self, request: WatchRequest) -> Result<(), Status> {
+        let charge = self.account.admit_waiting(2 * size_of_val(&request) + request.encoded_len());
+        let refusal = |_| {
+            Status::unavailable("too many watchers for the free memory; cancel some, or add memory")
+        };
+        self.postponed.push_back((request, charge.map_err(refusal)?));
+        Ok(())
+    }
+
     async fn accept(&mut self, request: WatchRequest) {
         match request.request_union {
             Some(RequestUnion::CreateRequest(request)) => {
@@ -191,9 +220,6 @@ impl<R: Runtime> Session<R> {
     async fn create(&mut self, request: &WatchCreateRequest) -> Result<(), String> {
         if request.start_revision < 0 {
             return Err(Error::Compacted.to_string());
-        }
-        if self.account.admit(0).is_err() {
-            return Err(Error::RequestTooManyRequests.to_string());
         }
         self.wants_previous |= request.prev_kv;
         for _ in 0..CHECKS_MAX {
@@ -242,57 +268,6 @@ impl<R: Runtime> Session<R> {
             Err(HistoryError::Stopped) => return Err(Error::Stopped.into()),
         }
         Ok(())
-    }
-
-    /// Takes the next messages from the queue, and converts them to responses.
-    async fn next_group(&mut self) -> Group {
-        // Counting first ensures that the header's term is not older than any message of the group.
-        let count = self.subscription.queue.len().min(GROUP_MESSAGES_MAX);
-        let header = self.service.member.header();
-        let mut group: Vec<WatchResponse> = Vec::with_capacity(count);
-        let (mut bytes, mut events, mut charge) = (0, 0, self.account.response(0));
-        for _ in 0..count {
-            let Some((output, revoked)) = self.subscription.pop_with_reason() else { break };
-            bytes += output.bytes();
-            let (needed, fragmented) = match &output {
-                Output::Events(delivery) => (
-                    previous_needed(delivery, || self.service.hub.history().compact_revision()),
-                    delivery.watcher.interest.fragment,
-                ),
-                _ => (Vec::new(), false),
-            };
-            charge.set(bytes);
-            let previous = self.previous(needed).await?;
-            bytes += previous.values().map(|kv| kv.key.len() + kv.value.len()).sum::<usize>();
-            let mut response = response(header, output, &previous);
-            if let Some(reason) = revoked {
-                response.cancel_reason = reason.with_code_in_text();
-            }
-            events += response.events.len() as u64;
-            if fragmented {
-                group.extend(fragments(response, self.service.member.fragment_bytes_max()));
-            } else {
-                group.push(response);
-            }
-            if bytes >= GROUP_BYTES_MAX {
-                break;
-            }
-        }
-        self.service.hub.sent_events().inc_by(events);
-        charge.set(bytes);
-        Ok(Box::new((group, charge)))
-    }
-
-    async fn previous(&mut self, needed: Vec<Revision>) -> Result<Previous, Status> {
-        if needed.is_empty() {
-            return Ok(Previous::new());
-        }
-        match self.service.hub.history().previous(needed).await {
-            Ok(previous) => Ok(previous),
-            // A compaction has removed previous values, so the events are sent without them.
-            Err(HistoryError::Compacted { .. }) => Ok(Previous::new()),
-            Err(HistoryError::Stopped) => Err(Error::Stopped.into()),
-        }
     }
 }
 

@@ -63,6 +63,10 @@ impl Subscription {
         self.watchers.len()
     }
 
+    pub(super) fn watcher_bytes(&self) -> usize {
+        self.watchers.bytes
+    }
+
     /// Adds a watcher and returns its id. If `watch_id` is 0, the server chooses the next free id.
     pub fn create(&mut self, watch_id: i64, interest: Interest) -> Result<i64, Error> {
         self.create_with(watch_id, interest, None)
@@ -88,7 +92,7 @@ impl Subscription {
     }
 
     /// Whether the id is taken.
-    fn knows(&self, watch_id: i64) -> bool {
+    pub(super) fn knows(&self, watch_id: i64) -> bool {
         self.watchers.contains(watch_id) || self.ended.contains(&watch_id)
     }
 

@@ -4,7 +4,10 @@ use detcd_api::etcdserverpb::WatchCreateRequest;
 use detcd_api::etcdserverpb::watch_create_request::FilterType;
 use detcd_machine::{Event, EventKind};
 
-use super::range::KeyRange;
+use super::range::{End, KeyRange, Span};
+
+/// The approximate memory of a watcher without its keys.
+const WATCHER_BYTES: usize = 1 << 10;
 
 /// Identifies a watcher within this member, by the number of its stream and its `watch_id` in that stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,6 +55,16 @@ pub struct Watcher {
 }
 
 impl Watcher {
+    pub(super) fn memory_bytes(&self) -> usize {
+        WATCHER_BYTES
+            + match &self.interest.range {
+                KeyRange::Key(start) | KeyRange::Span(Span { start, end: End::Unbounded }) => {
+                    start.len()
+                }
+                KeyRange::Span(Span { start, end: End::Before(end) }) => start.len() + end.len(),
+            }
+    }
+
     /// Whether the filters of the watcher accept this kind of event.
     pub(super) fn wants_kind(&self, kind: EventKind) -> bool {
         match kind {

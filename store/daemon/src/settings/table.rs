@@ -142,7 +142,7 @@ pub(super) static FLAGS: &[Flag] = &[
     Flag(
         "memory-budget-bytes",
         field!(memory_budget_bytes),
-        "Memory for the cache and the work of clients; 0 for a third of the available memory. Not a flag of etcd.",
+        "Memory for the cache and the work of clients; 0 for half of the free memory. Not a flag of etcd.",
     ),
     Flag(
         "client-limits",

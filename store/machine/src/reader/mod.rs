@@ -54,6 +54,7 @@ pub struct RangeReader {
     slots: Vec<Option<Arc<KeyValue>>>,
     /// Positions in `slots` of the requested rows.
     awaited: Vec<usize>,
+    copied_key_bytes: usize,
 }
 
 #[derive(Debug)]
@@ -85,6 +86,7 @@ impl RangeReader {
             picks: VecDeque::new(),
             slots: Vec::new(),
             awaited: Vec::new(),
+            copied_key_bytes: 0,
         }
     }
 
@@ -177,6 +179,12 @@ impl RangeReader {
         self.picks.len() + self.slots.len()
     }
 
+    /// The size of the selected keys if the result has no values, and otherwise 0.
+    #[must_use]
+    pub fn copied_key_bytes(&self) -> usize {
+        self.copied_key_bytes
+    }
+
     fn is_done(&self) -> bool {
         self.unwalked.is_none() && self.picks.is_empty()
     }
@@ -232,6 +240,7 @@ impl RangeReader {
     }
 
     fn pick(&mut self, key: &[u8], seen: Seen) {
+        self.copied_key_bytes += if self.request.keys_only { key.len() } else { 0 };
         let is_known = self.request.drops_values_early() && seen.lease.is_some();
         let bare_key = is_known.then(|| Bytes::copy_from_slice(key));
         self.picks.push_back(Pick { seen, bare_key });

@@ -1,4 +1,4 @@
-//! Decides which pool of the memory budget pays for a message, and what happens without room.
+//! Decides how the memory budget counts a message, and what happens without room.
 
 use std::time::Duration;
 
@@ -7,14 +7,15 @@ use detcd_api::Error;
 use detcd_budget::{Account, Charge, Reason};
 use detcd_config::Config;
 use detcd_runtime::Runtime;
+use detcd_transport::lacks_memory;
 use futures_util::FutureExt as _;
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::methods::{self, Method};
 
 /// The state of a call on both of its connections. A message up to this size is never refused.
 const CALL_BYTES: usize = 8 << 10;
-/// The pool of results accepts any number of charges up to this size, so the pool of calls pays for them.
+/// The budget accepts any number of results up to this size, so these count as calls.
 const SMALL_BYTES: usize = 128 << 10;
 /// A member can send this much of a stream that the proxy does not read.
 const WINDOW_BYTES: usize = 1 << 20;
@@ -32,14 +33,20 @@ pub(super) fn admit_call(account: &Account, method: Method) -> Result<Charge, St
         methods::LEASE_KEEP_ALIVE | methods::HEALTH_CHECK | methods::STATUS => {
             account.admit_urgent(CALL_BYTES)
         }
-        methods::SNAPSHOT | methods::RANGE_STREAM => account.admit(WINDOW_BYTES),
-        methods::OBSERVE => account.admit(SMALL_BYTES),
+        methods::SNAPSHOT | methods::RANGE_STREAM => account.admit_stream(WINDOW_BYTES),
+        methods::OBSERVE => account.admit_stream(SMALL_BYTES),
+        methods::WATCH | methods::LOCK | methods::CAMPAIGN => account.admit_stream(CALL_BYTES),
         _ => account.admit(CALL_BYTES),
     };
-    admitted.map_err(|_| Error::RequestTooManyRequests.into())
+    admitted.map_err(|_| lacks_memory())
 }
 
-pub(super) fn admit_message(account: &Account, bytes: usize) -> Result<Charge, Status> {
+pub(super) async fn receive(account: Account, bytes: usize) -> Result<Charge, Status> {
+    account.receive(bytes).await.map_err(|_| lacks_memory())
+}
+
+/// The response of a shared watch cannot wait for room. After this error, its watchers resume by themselves.
+pub(super) fn admit_events(account: &Account, bytes: usize) -> Result<Charge, Status> {
     if bytes <= CALL_BYTES {
         return Ok(account.call(bytes));
     }
@@ -51,14 +58,18 @@ pub(super) fn admit_result(account: &Account, bytes: usize) -> Result<Charge, St
     let admitted = if bytes <= CALL_BYTES {
         Some(account.call(bytes))
     } else if bytes <= SMALL_BYTES {
-        account.admit_urgent(bytes).ok()
+        account.admit(bytes).ok()
     } else {
         let mut charge = account.result();
         charge.grow(bytes).ok().map(|()| charge)
     };
     admitted.ok_or_else(|| {
         account.report(Reason::Memory);
-        Status::resource_exhausted(
+        // Clients repeat a read after `Unavailable`, and take the outcome of a write for unknown.
+        let code =
+            if account.could_hold(bytes) { Code::Unavailable } else { Code::ResourceExhausted };
+        Status::new(
+            code,
             "the call was executed, but its result exceeds the free memory budget of the proxy; \
              read fewer keys at a time, or raise --memory-budget-bytes",
         )

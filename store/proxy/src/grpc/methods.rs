@@ -17,6 +17,8 @@ pub(super) const LEASE_KEEP_ALIVE: &str = "/etcdserverpb.Lease/LeaseKeepAlive";
 pub(super) const MEMBER_LIST: &str = "/etcdserverpb.Cluster/MemberList";
 pub(super) const STATUS: &str = "/etcdserverpb.Maintenance/Status";
 pub(super) const SNAPSHOT: &str = "/etcdserverpb.Maintenance/Snapshot";
+pub(super) const LOCK: &str = "/v3lockpb.Lock/Lock";
+pub(super) const CAMPAIGN: &str = "/v3electionpb.Election/Campaign";
 pub(super) const OBSERVE: &str = "/v3electionpb.Election/Observe";
 pub(super) const HEALTH_CHECK: &str = "/grpc.health.v1.Health/Check";
 

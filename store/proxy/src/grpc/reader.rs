@@ -92,6 +92,7 @@ impl Reader {
             charge = admit(self.checked(plain.len())?).await?;
             message = plain;
         }
+        charge.settle();
         Ok(Some(holding(message.into(), charge)))
     }
 

@@ -54,7 +54,10 @@ impl<R: Runtime> Router<R> {
         let request_bytes_max = nonzero(flags.max_send_bytes).unwrap_or(SEND_BYTES_DEFAULT);
         let budget_bytes = memory::budget_bytes::<R>(flags.memory_budget_bytes);
         let cache_bytes = cache::BYTES_MAX.min(budget_bytes / 4);
-        let budget = Budget::new::<R>(budget_bytes - cache_bytes);
+        let budget = match flags.memory_budget_bytes {
+            0 => Budget::of_free_memory::<R>(budget_bytes - cache_bytes),
+            _ => Budget::new::<R>(budget_bytes - cache_bytes),
+        };
         Self {
             registry: Registry::new(flags, host_name, upstream.clone()),
             cache: Cache::new(flags.cache_ttl, cache_bytes),

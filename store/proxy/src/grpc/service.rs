@@ -1,7 +1,6 @@
 //! Dispatches each HTTP request as a gRPC call or to the health and metrics pages.
 
 use std::convert::Infallible;
-use std::future::ready;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
@@ -76,7 +75,7 @@ impl<R: Runtime> Call<R> {
         let answer = async {
             let (admitted, payer) = (memory::admit_call(&account, self.method)?, account.clone());
             let requests = Reader::of_request(request, self.router.request_bytes_max)?
-                .messages(move |bytes| ready(memory::admit_message(&payer, bytes)));
+                .messages(move |bytes| memory::receive(payer.clone(), bytes));
             Ok((admitted, self.router.answer(self.method, caller, &account, requests).await?))
         };
         let (admitted, responses) = answer.await.map_err(|status| failed(status, &mut counted))?;

@@ -2,7 +2,6 @@
 
 use std::future::poll_fn;
 
-use detcd_api::Error;
 use detcd_api::etcdserverpb::{RangeRequest, WatchRequest};
 use detcd_proxy::Proxy;
 use tonic::Code;
@@ -14,8 +13,8 @@ use crate::user::User;
 use crate::world::{Member, grpc_proxy, page};
 
 const MIB: usize = 1 << 20;
-/// The pools get 3 MiB for calls, 3 MiB for responses and 6 MiB for results.
-const BUDGET: &str = "--memory-budget-bytes=16777216";
+/// The cache leaves 6 MiB to the clients.
+const BUDGET: &str = "--memory-budget-bytes=8388608";
 
 /// Writes four keys per MiB, and returns the last revision.
 async fn fill(user: &User, mebibytes: usize) -> i64 {
@@ -85,7 +84,7 @@ async fn unread_results_leave_room_for_another_client() {
             unread.push(careless.call(request.unwrap()).await.unwrap());
         }
         unread.retain(|response| !response.headers().contains_key("grpc-status"));
-        assert_eq!((unread.len(), used(&proxy, "results").await / MIB), (3, 3));
+        assert_eq!((unread.len(), used(&proxy, "results").await / MIB), (4, 4));
         assert!(polite.all().await.unwrap().len() > MIB);
         drop((unread, careless));
         until_free(&proxy).await;
@@ -112,18 +111,18 @@ async fn unread_watches_stay_within_the_budget_and_lose_nothing() {
 }
 
 #[tokio::test]
-async fn a_client_with_too_many_calls_can_still_renew_its_lease() {
+async fn a_client_with_too_many_streams_can_still_write_and_renew_its_lease() {
     let member = Member::start().await;
     let (proxy, careless) = grpc_proxy(&member.address, BUDGET).await;
     careless.grant(7).await;
     let mut streams = Vec::new();
-    for _ in 0..250 {
+    for _ in 0..600 {
         streams.push(careless.client.watch().watch(tokio_stream::pending::<WatchRequest>()).await);
     }
-    let refusal = careless.put("a", "1").await.unwrap_err();
-    assert_eq!(Error::from_status(&refusal), Some(Error::RequestTooManyRequests));
+    assert_eq!(streams.pop().unwrap().unwrap_err().code(), Code::Unavailable);
+    assert_eq!(careless.put("a", "1").await.unwrap(), 2);
     assert_eq!(careless.renew(vec![7]).await.unwrap(), [600]);
-    assert_eq!(User::at(&proxy.address).await.put("a", "2").await.unwrap(), 2);
+    assert_eq!(User::at(&proxy.address).await.put("a", "2").await.unwrap(), 3);
     assert_eq!(slowed(&proxy, "memory").await, 1);
 }
 

@@ -148,4 +148,8 @@ impl Runtime for TokioRuntime {
     fn memory_limit() -> Option<u64> {
         memory::limit()
     }
+
+    fn free_memory() -> Option<u64> {
+        memory::free()
+    }
 }

@@ -87,12 +87,12 @@ impl<R: Runtime> Client<R> {
     }
 
     async fn txn(&self, txn: TxnRequest) -> Result<TxnResponse, Status> {
-        self.kv.txn(self.request(txn)).await.map(Response::into_inner)
+        Ok(self.kv.txn(self.request(txn)).await?.0)
     }
 
     async fn delete(&self, key: Bytes) -> Result<DeleteRangeResponse, Status> {
         let delete = DeleteRangeRequest::key(key);
-        self.kv.delete_range(self.request(delete)).await.map(Response::into_inner)
+        Ok(self.kv.delete_range(self.request(delete)).await?.0)
     }
 
     /// Runs a call to completion, even if the caller disconnects. The [`Stop`] signal notifies the call of the

@@ -10,9 +10,9 @@ mod conversion;
 mod json;
 mod metadata;
 mod methods;
-mod parts;
 mod requests;
 mod responses;
+mod transcoder;
 pub(crate) mod web_socket;
 
 use std::sync::Arc;
@@ -34,8 +34,6 @@ use self::call::call;
 use self::conversion::convert;
 use self::methods::Method;
 use self::requests::Values;
-
-pub(crate) use self::parts::{InParts, split};
 
 /// Maximum number of open gateway streams across all clients, to bound their memory.
 const STREAMS_MAX: usize = 10_000;
@@ -85,18 +83,17 @@ impl Gateway {
     async fn unary<R: Runtime>(
         method: &'static Method,
         request: Request<Body>,
-        share: Share,
+        mut share: Share,
         member: impl GrpcService<Body, ResponseBody = Body>,
     ) -> Result<Response<Body>, Status> {
         let (head, body) = request.into_parts();
         let metadata = metadata::of_request(&head.headers)?;
-        let (mut extensions, account) = account_of(&head.extensions);
-        let message = message::<R>(method, body, share, &account).await?;
-        extensions.insert(InParts);
+        let (extensions, account) = account_of(&head.extensions);
+        let message = message::<R>(method, body, &mut share, &account).await?;
         let request =
             tonic::Request::from_parts(metadata, extensions, stream::iter([message]).boxed());
         let response = call(member, method, request).await?;
-        responses::message::<R>(response, account).await
+        responses::message::<R>(method, response, account).await
     }
 
     /// Calls a method whose response is a stream.
@@ -104,7 +101,7 @@ impl Gateway {
         &self,
         method: &'static Method,
         request: Request<Body>,
-        share: Share,
+        mut share: Share,
         member: impl GrpcService<Body, ResponseBody = Body>,
     ) -> Result<Response<Body>, Status> {
         let permit = self.streams.clone().try_acquire_owned().map_err(|_| {
@@ -118,11 +115,11 @@ impl Gateway {
         let messages = if method.takes_stream() {
             messages::<R>(method, Values::new(body, share), account.clone()).await?
         } else {
-            stream::iter([message::<R>(method, body, share, &account).await?]).boxed()
+            stream::iter([message::<R>(method, body, &mut share, &account).await?]).boxed()
         };
         let request = tonic::Request::from_parts(metadata, extensions, messages);
         let response = call(member, method, request).await?;
-        Ok(responses::lines::<R>(response, permit, account).await)
+        Ok(responses::lines::<R>(method, response, permit, account).await)
     }
 }
 
@@ -137,10 +134,10 @@ async fn parse<R: Runtime>(
 async fn message<R: Runtime>(
     method: &'static Method,
     body: Body,
-    mut share: Share,
+    share: &mut Share,
     account: &Account,
 ) -> Result<DynamicMessage, Status> {
-    parse::<R>(method, requests::whole::<R>(body, &mut share).await?, account).await
+    parse::<R>(method, requests::whole::<R>(body, share).await?, account).await
 }
 
 /// Parses the messages of a streaming request. The first is parsed before the call starts, so that its error can be

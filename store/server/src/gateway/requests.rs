@@ -20,10 +20,11 @@ pub(super) async fn whole<R: Runtime>(mut body: Body, share: &mut Share) -> Resu
             let incomplete =
                 |error| Status::cancelled(format!("the request is incomplete: {error}"));
             if let Ok(data) = frame.map_err(incomplete)?.into_data() {
-                share.resize(buffer.len() + data.len())?;
+                share.resize(buffer.len() + data.len()).await?;
                 buffer.extend_from_slice(&data);
             }
         }
+        share.settle(buffer.len());
         Ok(buffer.freeze())
     };
     R::timeout(ARRIVAL_LIMIT, reading).await.map_err(|_| too_slow())?
@@ -125,7 +126,7 @@ impl Values {
 
     /// Appends the next frame to the buffer. Returns false at the end of the body.
     async fn receive(&mut self) -> Result<bool, Status> {
-        self.share.resize(self.buffer.len())?;
+        self.share.resize(self.buffer.len()).await?;
         let Some(frame) = self.body.frame().await else { return Ok(false) };
         if let Ok(data) = frame?.into_data() {
             self.buffer.extend_from_slice(&data);

@@ -5,53 +5,70 @@ use bytes::Bytes;
 use detcd_budget::Account;
 use detcd_runtime::Runtime;
 use detcd_transport::SeveralParts;
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{Stream, StreamExt, TryStreamExt, stream};
 use http_body::Frame;
 use http_body_util::StreamBody;
-use prost::Message;
-use prost_reflect::DynamicMessage;
 use serde_json::json;
 use tokio::sync::OwnedSemaphorePermit;
 use tonic::body::Body;
 use tonic::{Code, Status};
 
-use super::call::Messages;
+use super::call::Frames;
 use super::conversion::convert;
-use super::parts::Joiner;
-use super::{json, metadata};
+use super::metadata;
+use super::methods::Method;
+use super::transcoder::Transcoder;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 
-/// Returns the response of a unary method, which arrives in [parts](super::parts).
+/// Yields the JSON in parts. A message that has arrived in one frame is one part, because some clients take each chunk
+/// of an HTTP response for a message.
+fn texts<R: Runtime>(
+    frames: Frames,
+    transcoder: Transcoder,
+    account: Account,
+) -> impl Stream<Item = Result<Bytes, Status>> {
+    stream::try_unfold(
+        (frames, transcoder, account),
+        |(mut frames, mut transcoder, account)| async move {
+            loop {
+                let (bytes, payer) = (transcoder.next_bytes(), account.clone());
+                let work = move || Ok((payer.until_sent(transcoder.next()?.into()), transcoder));
+                let text: Bytes;
+                (text, transcoder) = convert::<R, _>(bytes, &account, work).await?;
+                if !text.is_empty() {
+                    return Ok(Some((text, (frames, transcoder, account))));
+                }
+                match frames.try_next().await? {
+                    Some(frame) => transcoder.push(frame),
+                    None if transcoder.is_within_message() => {
+                        return Err(Status::internal("the response is incomplete"));
+                    }
+                    None => return Ok(None),
+                }
+            }
+        },
+    )
+}
+
+/// Returns the response of a unary method.
 pub(super) async fn message<R: Runtime>(
-    response: tonic::Response<Messages>,
+    method: &Method,
+    response: tonic::Response<Frames>,
     account: Account,
 ) -> Result<Response<Body>, Status> {
-    let (metadata, mut parts, extensions) = response.into_parts();
+    let (metadata, frames, extensions) = response.into_parts();
+    let mut parts = texts::<R>(frames, Transcoder::new(method.output(), ["", ""]), account).boxed();
     let first =
         parts.try_next().await?.ok_or_else(|| Status::internal("the response has no message"))?;
-    // The first of several parts must not wait for the second outside the memory budget.
+    // The second of several parts may need the memory of the first.
     let is_single = extensions.get::<SeveralParts>().is_none();
     let second = if is_single { parts.try_next().await? } else { None };
     let body = match second {
-        None if is_single => {
-            let text =
-                convert::<R, _>(first.encoded_len(), &account, move || json::write(&first)).await?;
-            Body::new(http_body_util::Full::new(account.until_sent(text.into())))
-        }
+        None if is_single => Body::new(http_body_util::Full::new(first)),
         second => {
             let parts = stream::iter([first]).chain(stream::iter(second)).map(Ok).chain(parts);
-            let start = Some((parts, Joiner::default(), account));
-            Body::new(StreamBody::new(stream::try_unfold(start, |rest| async move {
-                let Some((mut parts, mut joiner, account)) = rest else { return Ok(None) };
-                let Some(part) = parts.next().await.transpose()? else {
-                    return Ok(Some((Frame::data(joiner.end().into()), None)));
-                };
-                let (bytes, payer) = (part.encoded_len(), account.clone());
-                let work = move || Ok((payer.until_sent(joiner.push(&part)?), joiner));
-                let (text, joiner) = convert::<R, _>(bytes, &account, work).await?;
-                Ok::<_, Status>(Some((Frame::data(text), Some((parts, joiner, account)))))
-            })))
+            Body::new(StreamBody::new(parts.map_ok(Frame::data)))
         }
     };
     let mut answer = Response::new(body);
@@ -79,23 +96,27 @@ pub(super) fn refusal(status: &Status) -> Response<Body> {
 ///
 /// The HTTP status depends on whether the stream begins with an error, so this waits for the first message.
 pub(super) async fn lines<R: Runtime>(
-    response: tonic::Response<Messages>,
+    method: &Method,
+    response: tonic::Response<Frames>,
     permit: OwnedSemaphorePermit,
     account: Account,
 ) -> Response<Body> {
     let headers = metadata::of_response(response.metadata());
-    let mut messages = response.into_inner().fuse();
-    let first = messages.next().await;
+    let transcoder = Transcoder::new(method.output(), ["{\"result\":", "}\n"]);
+    let mut parts = texts::<R>(response.into_inner(), transcoder, account).boxed().fuse();
+    let first = parts.next().await;
     let status = match &first {
         Some(Err(status)) => http_status(status.code()),
         _ => StatusCode::OK,
     };
-    let frames = stream::iter(first).chain(messages).then(move |message| {
+    let mut is_within_line = false;
+    let frames = stream::iter(first).chain(parts).map(move |part| {
         let _permit = &permit;
-        let (bytes, account, payer) =
-            (message.as_ref().map_or(0, Message::encoded_len), account.clone(), account.clone());
-        let work = move || Ok(Frame::data(payer.until_sent(line(message))));
-        async move { convert::<R, _>(bytes, &account, work).await }
+        // An error within a line can only break the connection.
+        let part = part
+            .or_else(|status| if is_within_line { Err(status) } else { Ok(error_line(&status)) })?;
+        is_within_line = !part.ends_with(b"\n");
+        Ok::<_, Status>(Frame::data(part))
     });
     let mut answer = Response::new(Body::new(StreamBody::new(frames)));
     *answer.status_mut() = status;
@@ -104,15 +125,10 @@ pub(super) async fn lines<R: Runtime>(
     answer
 }
 
-fn line(message: Result<DynamicMessage, Status>) -> Bytes {
-    match message.and_then(|message| json::write(&message)) {
-        Ok(message) => [b"{\"result\":", &*message, b"}\n"].concat().into(),
-        Err(status) => {
-            let (code, message) = (i32::from(status.code()), status.message());
-            let error = json!({ "error": { "code": code, "message": message } });
-            format!("{error}\n").into()
-        }
-    }
+fn error_line(status: &Status) -> Bytes {
+    let (code, message) = (i32::from(status.code()), status.message());
+    let error = json!({ "error": { "code": code, "message": message } });
+    format!("{error}\n").into()
 }
 
 /// The HTTP status for a gRPC code.

@@ -54,9 +54,13 @@ impl Watch {
     /// Whether the member answers a progress request before it refuses the next request.
     pub(super) async fn progresses(&mut self) -> Option<bool> {
         let progress = RequestUnion::ProgressRequest(WatchProgressRequest {});
-        self.requests.try_send(WatchRequest { request_union: Some(progress) }).ok()?;
+        _ = self.requests.try_send(WatchRequest { request_union: Some(progress) });
         let invalid = WatchCreateRequest { start_revision: -1, ..Default::default() };
-        let response = self.ask(RequestUnion::CreateRequest(invalid)).await?;
+        _ = self.requests.try_send(invalid.into());
+        let response = match self.responses.message().await {
+            Err(status) if status.message().contains("log in again") => return Some(false),
+            response => response.ok()??,
+        };
         // A stream that is about to end tells each watcher its position.
         let is_answer = !response.canceled && response.watch_id == -1;
         (response.compact_revision == 0).then_some(is_answer || !response.events.is_empty())

@@ -28,16 +28,17 @@ pub(super) async fn recover<R: Runtime>(
 ) -> Result<Recovered<R>, StartError> {
     let (cluster_id, member_id) = ids;
     let identity = wal::Identity { cluster_id, member_id };
+    let sizes = config.fitted_sizes::<R>();
     let options = wal::Options {
         segment_bytes_max: config.wal_segment_bytes,
-        cache_bytes_max: config.sizes.log_cache_bytes,
-        batch_bytes_max: config.sizes.pending_bytes / BATCHES_PER_QUEUE,
-        queue_bytes_max: config.sizes.pending_bytes.max(1),
+        cache_bytes_max: sizes.log_cache_bytes,
+        batch_bytes_max: sizes.pending_bytes / BATCHES_PER_QUEUE,
+        queue_bytes_max: sizes.pending_bytes.max(1),
     };
     let (log, found) = wal::Log::<R>::open(environment.disk.clone(), identity, options).await?;
     opened.log = Some(log.clone());
     let identity = storage::Identity { cluster_id, member_id };
-    let options = storage::Options { flush_interval: config.flush_interval, sizes: config.sizes };
+    let options = storage::Options { flush_interval: config.flush_interval, sizes };
     let (storage, state) =
         Storage::<R>::open(environment.disk.clone(), identity, options, log.watch_durable())
             .await?;

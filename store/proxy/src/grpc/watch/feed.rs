@@ -63,7 +63,7 @@ impl UpstreamWatch {
             let reader = link.watches.call(methods::WATCH, &spec.caller, all).await?;
             let account = watches.account.clone();
             let mut responses =
-                reader.messages(move |bytes| ready(memory::admit_message(&account, bytes)));
+                reader.messages(move |bytes| ready(memory::admit_events(&account, bytes)));
             let created = decode(next_message(&mut responses).await?)?;
             Ok(Self { link, requests, responses, start_revision, created })
         };

@@ -175,10 +175,9 @@ impl<R: Runtime> Session<R> {
             start_revision,
             watch_id,
         } = create;
-        let Ok(charge) = self.inbox.account.admit(WATCHER_BYTES + key.len() + range_end.len())
-        else {
-            return Ok(self.refusal(Error::RequestTooManyRequests.message()));
-        };
+        // Clients resume their watches after this error, but give up a watcher that is refused.
+        let charge = self.inbox.account.admit_stream(WATCHER_BYTES + key.len() + range_end.len());
+        let charge = charge.map_err(|_| detcd_transport::lacks_memory())?;
         let spec = WatchSpec { key, range_end, filters, prev_kv, caller: self.caller.clone() };
         let source = UpstreamWatch::open(&self.watches, &spec, start_revision).await?;
         if source.created.canceled {

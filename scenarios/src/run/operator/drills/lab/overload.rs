@@ -74,10 +74,10 @@ fn small_budget(dice: &mut Dice) -> ClusterConfig {
 }
 
 impl Lab {
-    /// Stores more than the budget's pool for results holds. Returns the keys with their sizes, in key order.
+    /// Stores more than the largest result that the budget holds. Returns the keys with their sizes, in key order.
     async fn fill(&mut self, client: &Client<Channel>) -> Checked<Vec<(String, usize)>> {
         let (mut keys, mut total) = (Vec::new(), 0);
-        while total < BUDGET_BYTES * 5 / 8 {
+        while total < BUDGET_BYTES * 7 / 8 {
             let key = format!("d{}/{}", self.dice.below(10), keys.len());
             let bytes = *self.dice.pick(&[0, 300, 20_000, 90_000]);
             put(client, &key, bytes).await?;
@@ -325,7 +325,7 @@ async fn urgent_calls(mut lab: Lab) -> Checked {
         streams.push(stream);
     }
     while let Ok(stream) = Conversation::open(&clients[1], None).await {
-        require(streams.len() < 200, || "a member refuses no call".to_owned())?;
+        require(streams.len() < 450, || "a member refuses no call".to_owned())?;
         streams.push(stream);
     }
     let (lease, ttl) = grant(&polite, Duration::from_secs(1)).await?;
