@@ -243,7 +243,10 @@ impl Database {
             }
             history.segments.splice(start..start + old.len(), copy.segments);
             let stored = |history: &History| history.sum(|layout| layout.totals.stored);
-            assert_eq!(stored(&history), stored(&appender.history), "a copy has the same rows");
+            if stored(&history) != stored(&appender.history) {
+                let patched = old.iter().find(|it| it.is_patched());
+                return Err(patched.expect("a copy has the same rows").wrong_patch());
+            }
             if let Root::Manifest(manifest) = root {
                 let record = record::of_segments(&appender.history, &history);
                 manifest.write(&record).map_err(Error::in_unused_file)?;

@@ -109,6 +109,11 @@ impl Segment {
         true
     }
 
+    /// The manifest has the size of a segment's rows but not of a block's, so only later steps notice this.
+    pub(crate) fn wrong_patch(&self) -> Error {
+        self.file.damaged("another member has supplied rows of another size for a damaged block")
+    }
+
     /// Reads the blocks that follow `at`.
     pub(crate) fn verify_after(&self, at: usize) -> Result<(), Error> {
         self.blocks(at + 1..self.layout.blocks.len(), |_, _| Ok(ControlFlow::Continue(())))

@@ -227,7 +227,7 @@ impl Segment {
         _ = self.select(revisions, |at, block| {
             let stored: u64 = block.heads().map(|(_, head)| head.stored_bytes()).sum();
             totals.rows -= u64::from(block.live.count_ones());
-            totals.stored -= stored;
+            totals.stored = totals.stored.checked_sub(stored).ok_or_else(|| self.wrong_patch())?;
             totals.removed += stored;
             totals.garbage += (block.bytes.len() as u64 * stored).div_ceil(block.summary.stored);
             let gone = block.heads().fold(0, |all, (_, head)| all ^ fingerprint(head.revision));
