@@ -50,7 +50,7 @@ impl Call {
         let Some(code) = headers.get(Status::GRPC_STATUS) else { return };
         self.silent_since = None;
         let is_useless = match Code::from_bytes(code.as_bytes()) {
-            Code::Unavailable => true,
+            Code::Unavailable | Code::DeadlineExceeded => true,
             Code::FailedPrecondition => is_from_learner(headers),
             _ => false,
         };

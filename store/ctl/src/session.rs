@@ -225,7 +225,7 @@ impl Session {
                 }
                 match self.client.auth().authenticate(request).await {
                     // Retry, because a login fails while the cluster has no leader.
-                    Err(status) if status.code() == Code::Unavailable => {
+                    Err(status) if status.code() == Code::Unavailable || is_unsent(&status) => {
                         TokioRuntime::sleep(PAUSE).await;
                     }
                     answer => return answer,
@@ -262,7 +262,7 @@ impl Session {
         self.retrying(request, true).await
     }
 
-    /// Sends a request that must not take effect twice. Only a refusal of outdated credentials leads to a retry.
+    /// Sends a request that must not take effect twice. It is retried only if it has had no effect.
     pub(crate) async fn send<T: Send, F>(&self, request: impl Fn() -> F + Send + Sync) -> Result<T>
     where
         F: Future<Output = Result<Response<T>, Status>> + Send,
@@ -294,7 +294,10 @@ impl Session {
             let mut logins = 0;
             loop {
                 match request().await {
-                    Err(status) if status.code() == Code::Unavailable && is_idempotent => {
+                    Err(status)
+                        if status.code() == Code::Unavailable && is_idempotent
+                            || is_unsent(&status) =>
+                    {
                         TokioRuntime::sleep(PAUSE).await;
                     }
                     Err(status) if self.is_outdated(&status) && logins < LOGINS_MAX => {
@@ -336,6 +339,11 @@ fn login_failure(status: Status) -> Failure {
     let is_lost = is_lost(&status);
     let failure = Failure::from(status);
     if is_lost { failure } else { failure.of_connection() }
+}
+
+/// Whether the member has waited in vain for a leader to send the request to.
+fn is_unsent(status: &Status) -> bool {
+    status.code() == Code::DeadlineExceeded && status.message() == TIME_IS_UP
 }
 
 /// Whether the status means a lost connection, as opposed to an etcd error with the same gRPC code.

@@ -1,11 +1,13 @@
 //! Logs the startup messages. They use etcd's wording, because scripts wait for these lines.
 
+use std::pin::pin;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
 use detcd_daemon::Member;
 use detcd_node::config::{ClusterState, Config, Url, without_passwords};
 use detcd_node::version;
+use futures_util::future::select;
 
 use crate::client_gate::ClientGate;
 use crate::systemd;
@@ -57,7 +59,13 @@ pub(crate) fn announce_readiness(node: &Member, gate: ClientGate) {
     let (replica, addresses) = (node.replica().clone(), node.client_addresses().to_vec());
     tokio::spawn(async move {
         // Even after a failure: without a quorum, operators need the status and serializable reads.
-        _ = replica.read_barrier().await;
+        let leaderless = async {
+            tokio::time::sleep(2 * replica.config().election_timeout()).await;
+            while replica.present_leader().is_some() {
+                tokio::time::sleep(LEADER_POLL).await;
+            }
+        };
+        select(pin!(replica.read_barrier()), pin!(leaderless)).await;
         gate.open();
         while !replica.is_published() || replica.read_barrier().await.is_err() {
             tokio::time::sleep(LEADER_POLL).await;

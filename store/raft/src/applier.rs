@@ -242,6 +242,10 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for Applier<R> {
             let reply = self.apply_entry(&entry).await?;
             if let Some(responder) = responder {
                 responder.send(reply);
+            } else if let EntryPayload::Normal(proposal) = &entry.payload
+                && let (Some(ticket), Some(answer)) = (proposal.ticket(), reply.answer)
+            {
+                self.state.tickets().answer(ticket, reply.index, answer);
             }
         }
         self.log_store.applied_all();

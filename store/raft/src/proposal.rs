@@ -10,6 +10,8 @@ use detcd_state::Answer;
 use super::codec;
 
 const SHARED_BYTES_MIN: usize = 512 << 10;
+/// Begins the protobuf field 2047 of type `fixed64`. `Command` has no such field, so every release skips it.
+const TICKET_TAG: &[u8] = &[0xf9, 0x7f];
 
 /// A command and its requester in their encoded form, decoded at most once on each member.
 ///
@@ -28,6 +30,16 @@ struct Inner {
 impl Proposal {
     pub fn new(by: &Requester, command: &Command) -> Self {
         Self::owning(codec::encode_command(by, command))
+    }
+
+    /// Like [`Self::new`], with a number by which the proposer recognises the entry when it applies it.
+    pub fn with_ticket(ticket: u64, by: &Requester, command: &Command) -> Self {
+        let command = codec::encode_command(by, command);
+        Self::owning([TICKET_TAG, &ticket.to_le_bytes(), &command].concat().into())
+    }
+
+    pub(crate) fn ticket(&self) -> Option<u64> {
+        self.bytes().strip_prefix(TICKET_TAG)?.first_chunk().copied().map(u64::from_le_bytes)
     }
 
     /// Copies an encoded command, from the log or from a peer.

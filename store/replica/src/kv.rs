@@ -35,8 +35,7 @@ impl<R: Runtime> Replica<R> {
     /// Replicates a command through the leader and waits until this member has applied it. The requester's permission
     /// is checked when the command is applied.
     ///
-    /// After [`Unavailable::NoLeader`] and [`Unavailable::NoQuorum`], the command was not executed. After any other
-    /// error, the outcome is unknown.
+    /// After [`Unavailable::NoLeader`], the command was not executed. After any other error, the outcome is unknown.
     pub async fn propose(&self, by: Requester, command: Command) -> Result<Answer, Unavailable> {
         let (_, answer) = self.propose_indexed(by, command).await?;
         Ok(answer)

@@ -60,6 +60,10 @@ impl<R: Runtime> LeaderTracker<R> {
         leader_of(&self.raft.server_metrics().borrow_watched())
     }
 
+    pub(crate) fn term(&self) -> u64 {
+        self.raft.server_metrics().borrow_watched().vote.leader_id.term
+    }
+
     pub(crate) fn is_leader(&self) -> bool {
         self.leader() == Some(self.member_id)
     }
@@ -102,7 +106,7 @@ impl<R: Runtime> LeaderTracker<R> {
         unanswered.get_or_insert_with(|| (term, R::Instant::now())).1.elapsed()
     }
 
-    /// Calls `ask` with the current leader, and retries after a leader change.
+    /// Calls `ask` with the current leader, and retries after a leader change. The caller limits the time.
     pub(crate) async fn ask_leader<T, F>(
         &self,
         idempotent: Idempotent,
@@ -112,7 +116,7 @@ impl<R: Runtime> LeaderTracker<R> {
         F: Future<Output = Result<T, LeaderError>>,
     {
         loop {
-            let id = self.await_leader().await?;
+            let id = self.await_leader().await;
             let is_this = id == self.member_id;
             let error = match ask(if is_this { Leader::This } else { Leader::Other(id) }).await {
                 Ok(answer) => return Ok(answer),
@@ -125,22 +129,14 @@ impl<R: Runtime> LeaderTracker<R> {
         }
     }
 
-    /// Waits for a leader for at most two election timeouts. etcd instead waits for the whole request timeout.
-    async fn await_leader(&self) -> Result<u64, Unavailable> {
-        if let Some(leader) = self.present_leader() {
-            return Ok(leader);
-        }
-        let waiting = async {
-            loop {
-                if let Some(leader) = self.present_leader() {
-                    return leader;
-                }
-                // openraft does not report that a silent leader has become active again, so this must poll.
-                R::sleep(POLL_INTERVAL).await;
+    async fn await_leader(&self) -> u64 {
+        loop {
+            if let Some(leader) = self.present_leader() {
+                return leader;
             }
-        };
-        let patience = 2 * self.config().election_timeout();
-        Box::pin(R::timeout(patience, waiting)).await.map_err(|_elapsed| Unavailable::NoLeader)
+            // openraft does not report that a silent leader has become active again, so this must poll.
+            Box::pin(R::sleep(POLL_INTERVAL)).await;
+        }
     }
 
     /// Fails a request that does not finish within the request timeout.
@@ -153,11 +149,11 @@ impl<R: Runtime> LeaderTracker<R> {
         limited.map(|result| result.unwrap_or_else(|_elapsed| Err(self.timeout_error())))
     }
 
-    /// The error for a request that timed out: `Timeout` if this member has a live leader, else `ConnectionLost`.
+    /// The error for a request that timed out: `Timeout` if this member has a live leader, else `NoLeader`.
     pub(crate) fn timeout_error(&self) -> Unavailable {
         match self.present_leader() {
             Some(_) => Unavailable::Timeout,
-            None => Unavailable::ConnectionLost,
+            None => Unavailable::NoLeader,
         }
     }
 
@@ -187,10 +183,9 @@ impl<R: Runtime> LeaderTracker<R> {
 /// The error for the client. `None` means that the request should be retried.
 fn failure(error: &LeaderError, idempotent: Idempotent) -> Option<Unavailable> {
     match error {
-        LeaderError::NotLeader => None,
+        LeaderError::NotLeader | LeaderError::NoQuorum => None,
         LeaderError::LeadershipLost if idempotent == Idempotent::Yes => None,
         LeaderError::LeadershipLost => Some(Unavailable::LeaderChanged),
-        LeaderError::NoQuorum => Some(Unavailable::NoQuorum),
         LeaderError::TooManyRequests => Some(Unavailable::TooManyRequests),
         LeaderError::Stopped => Some(Unavailable::Stopped),
     }
@@ -206,13 +201,5 @@ mod tests {
         assert_eq!(failure(&LeaderError::LeadershipLost, Idempotent::Yes), None);
         let changed = Some(Unavailable::LeaderChanged);
         assert_eq!(failure(&LeaderError::LeadershipLost, Idempotent::No), changed);
-    }
-
-    #[test]
-    fn a_leader_without_a_quorum_is_not_asked_again() {
-        // The error is returned without a retry, so that the client can try another member that may reach a quorum.
-        for idempotent in [Idempotent::Yes, Idempotent::No] {
-            assert_eq!(failure(&LeaderError::NoQuorum, idempotent), Some(Unavailable::NoQuorum));
-        }
     }
 }

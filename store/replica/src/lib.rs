@@ -288,8 +288,7 @@ impl<R: Runtime> Replica<R> {
 
     pub fn header(&self) -> Header {
         let revision = self.inner.state.with_machine(|machine| machine.revision());
-        let raft_term =
-            self.inner.leadership.raft.server_metrics().borrow_watched().vote.leader_id.term;
+        let raft_term = self.inner.leadership.term();
         Header {
             cluster_id: self.inner.peers.cluster_id(),
             member_id: self.member_id(),

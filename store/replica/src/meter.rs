@@ -10,7 +10,7 @@ use prometheus::{IntCounter, IntCounterVec, IntGauge};
 use crate::Replica;
 
 /// A ReadIndex request that takes longer than this is counted as slow, as in etcd.
-pub(super) const SLOW_READ_INDEX: Duration = Duration::from_millis(500);
+const SLOW_READ_INDEX: Duration = Duration::from_millis(500);
 
 meter! {
     pub struct ReplicaMeter {
@@ -68,6 +68,35 @@ impl Drop for Pending<'_> {
         self.meter.pending.dec();
         if !self.is_done {
             self.meter.failed.inc();
+        }
+    }
+}
+
+/// Counts a request for a read index when it is dropped, because a timeout cancels the request.
+pub(super) struct AwaitedIndex<'a, R: Runtime> {
+    meter: &'a ReplicaMeter,
+    begin: R::Instant,
+    has_failed: Option<bool>,
+}
+
+impl<'a, R: Runtime> AwaitedIndex<'a, R> {
+    pub(super) fn begin(meter: &'a ReplicaMeter) -> Self {
+        Self { meter, begin: R::Instant::now(), has_failed: None }
+    }
+
+    pub(super) fn end(&mut self, has_failed: bool) {
+        self.has_failed = Some(has_failed);
+    }
+}
+
+impl<R: Runtime> Drop for AwaitedIndex<'_, R> {
+    fn drop(&mut self) {
+        let is_slow = self.begin.elapsed() > SLOW_READ_INDEX;
+        if is_slow {
+            self.meter.slow_read_indexes.inc();
+        }
+        if self.has_failed.unwrap_or(is_slow) {
+            self.meter.failed_read_indexes.inc();
         }
     }
 }

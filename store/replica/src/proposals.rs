@@ -3,17 +3,22 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use detcd_machine::{Command, Requester};
 use detcd_raft::leader_ops::{LeaderError, LeaderOps};
-use detcd_raft::{Proposal, Unavailable};
+use detcd_raft::{Proposal, Reply, Unavailable};
 use detcd_runtime::Runtime;
-use detcd_state::{Answer, State};
+use detcd_state::{Answer, State, Ticket};
+use openraft_rt::Select2;
 
 use crate::forwarder::Forwarder;
 use crate::leader_tracker::{Idempotent, Leader, LeaderTracker};
 use crate::lineage;
 use crate::meter::{Pending, ReplicaMeter};
+
+/// How often a command without a reply checks whether its term has ended.
+const TERM_POLL: Duration = Duration::from_millis(10);
 
 pub(crate) struct Proposals<R: Runtime> {
     pub(crate) leadership: Arc<LeaderTracker<R>>,
@@ -33,8 +38,12 @@ impl<R: Runtime> Proposals<R> {
     ) -> Result<(u64, Answer), Unavailable> {
         let pending = Pending::begin(&self.meter);
         let timed = self.state.meter().time_proposal::<R>(&command);
-        let proposed =
-            self.leadership.bounded(self.propose_until_done(&by, &command, is_abandoned)).await?;
+        let is_sent = AtomicBool::new(false);
+        let proposing = self.propose_until_done(&by, &command, is_abandoned, &is_sent);
+        let limit = self.leadership.config().request_timeout();
+        let proposed = R::timeout(limit, proposing).await.map_err(|_elapsed| {
+            if is_sent.load(Relaxed) { Unavailable::Timeout } else { Unavailable::NoLeader }
+        })??;
         pending.done();
         timed.succeeded();
         Ok(proposed)
@@ -45,21 +54,22 @@ impl<R: Runtime> Proposals<R> {
         by: &Requester,
         command: &Command,
         is_abandoned: Option<&AtomicBool>,
+        is_sent: &AtomicBool,
     ) -> Result<(u64, Answer), Unavailable> {
-        let proposal = &Proposal::new(by, command);
         let proposing = self.leadership.ask_leader(Idempotent::No, |leader| async move {
-            match leader {
+            is_sent.store(true, Relaxed);
+            let result = match leader {
                 _ if is_abandoned.is_some_and(|it| it.load(Relaxed)) => {
                     Err(LeaderError::LeadershipLost)
                 }
                 Leader::This => {
                     lineage::wait_before_names(command, &self.leadership, &self.state).await;
-                    self.local.propose(proposal.clone()).await
+                    self.local.propose(Proposal::new(by, command)).await
                 }
-                Leader::Other(leader) => {
-                    self.forwarder.forward(leader, command, proposal, is_abandoned).await
-                }
-            }
+                Leader::Other(leader) => self.forward(leader, by, command, is_abandoned).await,
+            };
+            is_sent.store(!matches!(result, Err(LeaderError::NotLeader)), Relaxed);
+            result
         });
         let applied_before = self.state.applied_index();
         let reply = proposing.await?;
@@ -69,5 +79,45 @@ impl<R: Runtime> Proposals<R> {
         }
         self.state.applied(reply.index).await;
         Ok((reply.index, reply.answer.ok_or(Unavailable::LeaderChanged)?))
+    }
+
+    /// Sends the command once. If the leader does not reply, this member's own result takes the reply's place.
+    async fn forward(
+        &self,
+        leader: u64,
+        by: &Requester,
+        command: &Command,
+        is_abandoned: Option<&AtomicBool>,
+    ) -> Result<Reply, LeaderError> {
+        let (ticket, term) = (self.state.tickets().issue::<R>(), self.leadership.term());
+        let proposal = Proposal::with_ticket(ticket.number(), by, command);
+        let forwarding = self.forwarder.forward(leader, command, &proposal, is_abandoned);
+        let overdue = async {
+            loop {
+                R::sleep(self.leadership.heartbeat()).await;
+                if ticket.is_answered() {
+                    return;
+                }
+            }
+        };
+        match R::select2(forwarding, overdue).await {
+            Select2::First(Err(LeaderError::LeadershipLost)) | Select2::Second(()) => {
+                Box::pin(self.own_result(&ticket, term)).await
+            }
+            Select2::First(replied) => replied,
+        }
+    }
+
+    /// Gives up at an entry of a later term, because no entry of `term` can follow that. The outcome is unknown even
+    /// then: a snapshot may have covered the command, or a delayed message may reach a re-elected leader.
+    async fn own_result(&self, ticket: &Ticket<'_>, term: u64) -> Result<Reply, LeaderError> {
+        loop {
+            let has_ended = self.state.with_last_applied(|_, last| last.position.term > term);
+            match ticket.take() {
+                Some((index, answer)) => return Ok(Reply { index, answer: Some(answer) }),
+                None if has_ended => return Err(LeaderError::LeadershipLost),
+                None => R::sleep(TERM_POLL).await,
+            }
+        }
     }
 }

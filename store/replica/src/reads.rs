@@ -9,12 +9,11 @@ use detcd_raft::observer::{Observation, Observer};
 use detcd_raft::read_batching::Readers;
 use detcd_runtime::Runtime;
 use detcd_state::State;
-use openraft_rt::Instant;
 
 use crate::evidence::Evidence;
 use crate::forwarder::{Forwarder, ReadIndex};
 use crate::leader_tracker::{Idempotent, Leader, LeaderTracker};
-use crate::meter::{ReplicaMeter, SLOW_READ_INDEX};
+use crate::meter::{AwaitedIndex, ReplicaMeter};
 
 pub(crate) struct Reads<R: Runtime> {
     pub(crate) leadership: Arc<LeaderTracker<R>>,
@@ -45,15 +44,9 @@ impl<R: Runtime> Reads<R> {
     }
 
     async fn read_index(&self) -> Result<ReadIndex, Unavailable> {
-        let begin = R::Instant::now();
+        let mut awaited = AwaitedIndex::<R>::begin(&self.meter);
         let asked = self.ask_for_read_index().await;
-        let meter = &self.meter;
-        if asked.is_err() {
-            meter.failed_read_indexes.inc();
-        }
-        if begin.elapsed() > SLOW_READ_INDEX {
-            meter.slow_read_indexes.inc();
-        }
+        awaited.end(asked.is_err());
         asked
     }
 

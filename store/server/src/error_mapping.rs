@@ -3,6 +3,7 @@
 use detcd_api::Error;
 use detcd_membership::reconfigure::Refusal;
 use detcd_replica::{MembershipError, RangeError, Unavailable};
+use tonic::Status;
 
 pub(crate) use detcd_convert::{auth_rejection as auth, rejection};
 
@@ -24,12 +25,20 @@ pub(crate) fn membership(error: MembershipError) -> Error {
 
 pub(crate) fn unavailable(reason: Unavailable) -> Error {
     match reason {
-        Unavailable::NoLeader | Unavailable::NoQuorum => Error::NoLeader,
-        Unavailable::LeaderChanged => Error::LeaderChanged,
-        Unavailable::Timeout => Error::Timeout,
+        Unavailable::LeaderChanged => Error::TimeoutDueToLeaderFail,
+        Unavailable::NoLeader | Unavailable::NoQuorum | Unavailable::Timeout => Error::Timeout,
         Unavailable::ConnectionLost => Error::TimeoutDueToConnectionLost,
         Unavailable::Stopped => Error::Stopped,
         Unavailable::TooManyRequests => Error::RequestTooManyRequests,
+    }
+}
+
+/// For the requests that etcd sends through its log. Its Go client repeats even a write after `DeadlineExceeded`, so
+/// only a request that has certainly had no effect gets this code.
+pub(crate) fn proposal(reason: Unavailable) -> Status {
+    match reason {
+        Unavailable::NoLeader => Status::deadline_exceeded("context deadline exceeded"),
+        other => unavailable(other).into(),
     }
 }
 
@@ -66,8 +75,11 @@ mod tests {
     #[test]
     fn unavailable_errors_have_etcds_texts() {
         for (reason, text) in [
-            (Unavailable::NoLeader, "etcdserver: no leader"),
-            (Unavailable::LeaderChanged, "etcdserver: leader changed"),
+            (Unavailable::NoLeader, "etcdserver: request timed out"),
+            (
+                Unavailable::LeaderChanged,
+                "etcdserver: request timed out, possibly due to previous leader failure",
+            ),
             (Unavailable::Timeout, "etcdserver: request timed out"),
             (
                 Unavailable::ConnectionLost,
@@ -75,7 +87,7 @@ mod tests {
             ),
             (Unavailable::Stopped, "etcdserver: server stopped"),
             (Unavailable::TooManyRequests, "etcdserver: too many requests"),
-            (Unavailable::NoQuorum, "etcdserver: no leader"),
+            (Unavailable::NoQuorum, "etcdserver: request timed out"),
         ] {
             assert_eq!(unavailable(reason).message(), text);
             assert_eq!(range(reason.into()).message(), text);

@@ -55,9 +55,9 @@ impl<R: Runtime> KvService<R> {
         if self.replica.has_room(bytes).await { Ok(()) } else { Err(Error::NoSpace) }
     }
 
-    async fn propose(&self, by: Requester, command: Command) -> Result<(i64, Outcome), Error> {
-        let answer = self.replica.propose(by, command).await.map_err(error_mapping::unavailable)?;
-        accepted(answer)
+    async fn propose(&self, by: Requester, command: Command) -> Result<(i64, Outcome), Status> {
+        let answer = self.replica.propose(by, command).await.map_err(error_mapping::proposal)?;
+        Ok(accepted(answer)?)
     }
 
     async fn write(
@@ -69,7 +69,7 @@ impl<R: Runtime> KvService<R> {
         let admitted = self.admission.write(caller, &command, bytes).await?;
         let (replica, by) = (self.replica.clone(), caller.by.clone());
         let answer = self.abandoned.propose(replica, admitted, by, command).await;
-        Ok(accepted(answer.map_err(error_mapping::unavailable)?)?)
+        Ok(accepted(answer.map_err(error_mapping::proposal)?)?)
     }
 }
 

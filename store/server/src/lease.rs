@@ -42,19 +42,10 @@ fn granted(request: &LeaseGrantRequest, id: i64, ttl_min: i64) -> Result<LeaseGr
     Ok(LeaseGrant { id, ttl: request.ttl.max(ttl_min) })
 }
 
-/// The error for a failed renewal. A leader without a quorum returns etcd's `NotPrimaryLessor`.
-fn not_renewed(reason: Unavailable) -> Error {
+/// The error for a request that only the leader can answer.
+fn unanswered(reason: Unavailable) -> Error {
     match reason {
-        Unavailable::NoQuorum => Error::NotPrimaryLessor,
-        other => error_mapping::unavailable(other),
-    }
-}
-
-/// The error for a failed `LeaseTimeToLive`. A leader without a quorum returns `LeaderChanged`, because etcd's clients
-/// retry after that error. They would not retry after `NotPrimaryLessor`, which a failed renewal returns.
-fn not_known(reason: Unavailable) -> Error {
-    match reason {
-        Unavailable::NoQuorum => Error::LeaderChanged,
+        Unavailable::NoLeader => Error::NoLeader,
         other => error_mapping::unavailable(other),
     }
 }
@@ -71,7 +62,7 @@ impl<R: Runtime> LeaseService<R> {
         command: LeaseCommand,
     ) -> Result<(i64, LeaseOutcome), Status> {
         let answer = self.replica.propose(by, Command::Lease(command)).await;
-        let answer = answer.map_err(error_mapping::unavailable)?;
+        let answer = answer.map_err(error_mapping::proposal)?;
         match answer.outcome.map_err(error_mapping::rejection)? {
             Outcome::Lease(outcome) => Ok((answer.revision, outcome)),
             other => {
@@ -91,7 +82,7 @@ impl<R: Runtime> LeaseService<R> {
         // Build the header before renewing. The response implies that the lease existed at the header's revision, and a
         // revision read after the renewal could already include the lease's revocation.
         let header = header::now(&self.replica);
-        let ttl = self.replica.renew_lease(id).await.map_err(not_renewed)?;
+        let ttl = self.replica.renew_lease(id).await.map_err(unanswered)?;
         Ok(LeaseKeepAliveResponse { header, id, ttl: ttl.unwrap_or(0) })
     }
 }
@@ -198,7 +189,7 @@ impl<R: Runtime> Lease for LeaseService<R> {
     ) -> RpcResult<LeaseTimeToLiveResponse> {
         let (metadata, _, LeaseTimeToLiveRequest { id, keys }) = request.into_parts();
         let by = identity::requester(&self.replica, &metadata).await?;
-        let left = self.replica.lease_time_to_live(id, keys).await.map_err(not_known)?;
+        let left = self.replica.lease_time_to_live(id, keys).await.map_err(unanswered)?;
         let shown = left.iter().flat_map(|left| &left.keys);
         self.replica.check_readable(&by, shown).map_err(error_mapping::rejection)?;
         let header = header::now(&self.replica);

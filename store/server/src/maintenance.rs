@@ -49,10 +49,10 @@ impl<R: Runtime> MaintenanceService<R> {
     }
 
     /// Executes an alarm request, and returns the alarms that the request lists, raises or clears.
-    async fn alarms(&self, by: Requester, request: &AlarmRequest) -> Result<Vec<Alarm>, Error> {
+    async fn alarms(&self, by: Requester, request: &AlarmRequest) -> Result<Vec<Alarm>, Status> {
         if request.action() == AlarmAction::Get {
             if !self.replica.is_fenced() {
-                self.replica.read_barrier().await.map_err(error_mapping::unavailable)?;
+                self.replica.read_barrier().await.map_err(error_mapping::proposal)?;
             }
             let kind = convert::kind_of(request.alarm);
             let mut alarms = self.replica.alarms();
@@ -61,11 +61,7 @@ impl<R: Runtime> MaintenanceService<R> {
         }
         let Some(command) = convert::alarm_command(request) else { return Ok(Vec::new()) };
         let answer = self.replica.propose(by, Command::Alarm(command)).await;
-        match answer
-            .map_err(error_mapping::unavailable)?
-            .outcome
-            .map_err(error_mapping::rejection)?
-        {
+        match answer.map_err(error_mapping::proposal)?.outcome.map_err(error_mapping::rejection)? {
             Outcome::Alarm(alarm) => Ok(alarm.into_iter().collect()),
             _ => Ok(Vec::new()),
         }

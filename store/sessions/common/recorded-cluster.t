@@ -176,7 +176,7 @@ Two of three members are killed.
   [+]data_corruption ok
   [+]non_learner ok
   [+]serializable_read ok
-  \[-\]linearizable_read failed: etcdserver: (request timed out|no leader) (re)
+  [-]linearizable_read failed: etcdserver: request timed out
   $ curl -s http://localhost:12379/livez
   ok
   $ curl -s http://localhost:12379/health?serializable=true

@@ -21,6 +21,7 @@ mod meter;
 mod prefix_usage;
 mod read;
 mod read_txn;
+mod tickets;
 mod watermark;
 
 use std::collections::BTreeMap;
@@ -49,6 +50,7 @@ pub use self::loaded_index::LoadedIndex;
 pub use self::meter::StateMeter;
 pub use self::prefix_usage::PrefixUsage;
 pub use self::read::{ChargedRange, Delivery, RangeAnswer, ReadError};
+pub use self::tickets::{Ticket, Tickets};
 pub use detcd_convert::Answer;
 
 /// How often a waiting reader checks whether a snapshot installation has finished.
@@ -69,6 +71,7 @@ pub struct State<R: Runtime> {
     compaction: Arc<Notify>,
     check_begun: Notify,
     meter: StateMeter,
+    tickets: Tickets,
 }
 
 /// The fields that must change together, and are therefore protected by one lock.
@@ -111,6 +114,7 @@ impl<R: Runtime> State<R> {
             compacted: Watermark::new(-1),
             compaction: Arc::new(Notify::new()),
             meter: StateMeter::default(),
+            tickets: Tickets::default(),
         })
     }
 
@@ -130,6 +134,10 @@ impl<R: Runtime> State<R> {
 
     pub fn meter(&self) -> &StateMeter {
         &self.meter
+    }
+
+    pub fn tickets(&self) -> &Tickets {
+        &self.tickets
     }
 
     fn sizes(&self) -> Sizes {

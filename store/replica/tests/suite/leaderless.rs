@@ -1,5 +1,5 @@
 //! Tests a cluster without a leader (G18, G52, G93; E44). Requests with the `hasleader` header fail at once, and
-//! watches with it end. Other requests that need a quorum fail within a few election timeouts. An isolated member
+//! watches with it end. Other requests that need a quorum wait until the request timeout. An isolated member
 //! notices by itself that there is no leader (K12, K26, G70).
 
 use std::time::Duration;
@@ -9,6 +9,7 @@ use detcd_api::etcdserverpb::{
 };
 use detcd_api::{Client, Error};
 use detcd_transport::Channel;
+use futures_util::future::{join, join_all, join3};
 use futures_util::{StreamExt, stream};
 use openraft_rt::{AsyncRuntime, Instant};
 use sim::{ClientHost, Cluster, ClusterConfig, SimInstant, SimRuntime, run_client};
@@ -74,7 +75,7 @@ async fn tear_apart(cluster: &Cluster, host: &ClientHost) -> usize {
 }
 
 #[test]
-fn without_a_leader_hasleader_requests_fail_at_once_and_other_requests_soon() {
+fn without_a_leader_hasleader_requests_fail_at_once_and_other_requests_time_out() {
     run_client(1, ClusterConfig::default(), async |cluster, host| {
         let leader = tear_apart(&cluster, &host).await;
         for member in cluster.members() {
@@ -89,14 +90,22 @@ fn without_a_leader_hasleader_requests_fail_at_once_and_other_requests_soon() {
                 assert_no_leader(&status);
                 assert!(took < SECOND / 2, "member {member} ({leads}) needed {took:?}");
             }
-            for (status, took) in [refused(kv.put(put())).await, refused(kv.range(range())).await] {
-                assert_no_leader(&status);
-                assert!(took < 3 * ELECTION_TIMEOUT, "member {member} needed {took:?}");
+            for ((status, took), due) in [
+                (
+                    refused(kv.put(put())).await,
+                    (Code::DeadlineExceeded, "context deadline exceeded"),
+                ),
+                (refused(kv.range(range())).await, (Code::Unavailable, Error::Timeout.message())),
+            ] {
+                assert_eq!(((status.code(), status.message()), took.as_secs()), (due, 7));
             }
             // A linearizable member list needs a leader, and a local one does not (G68).
             let mut cluster = client.cluster();
             let agreed = MemberListRequest { linearizable: true };
-            assert_no_leader(&refused(cluster.member_list(agreed)).await.0);
+            assert_eq!(
+                refused(cluster.member_list(agreed)).await.0.message(),
+                Error::Timeout.message()
+            );
             let local = MemberListRequest { linearizable: false };
             let list = cluster.member_list(local).await.expect("local reads need no leader");
             assert_eq!(list.into_inner().members.len(), 3);
@@ -153,13 +162,7 @@ fn a_put_to_an_isolated_leader_fails_within_the_request_timeout() {
         assert_eq!(status.code(), Code::Unavailable);
         // The request timeout is 5 s plus two election timeouts (G18). The extra half second is tolerance.
         assert!(took <= 7 * SECOND + SECOND / 2, "{took:?}");
-        let known = [
-            "etcdserver: request timed out",
-            "etcdserver: request timed out, possibly due to connection lost",
-            "etcdserver: leader changed",
-            "etcdserver: no leader",
-        ];
-        assert!(known.contains(&status.message()), "{status:?}");
+        assert_eq!(status.message(), Error::Timeout.message());
     });
 }
 
@@ -224,4 +227,74 @@ fn a_follower_that_is_cut_off_together_with_the_leader_reports_no_leader() {
             assert_eq!(status.unwrap().into_inner().leader, 0, "member {member}");
         }
     });
+}
+
+#[test]
+fn plain_requests_survive_a_slow_election() {
+    for seed in 0..6 {
+        run_client(seed, ClusterConfig::default(), async move |cluster, host| {
+            tear_apart(&cluster, &host).await;
+            let client = client(&host, seed as usize % 3 + 1).await;
+            let (mut writer, mut reader) = (client.kv(), client.kv());
+            let healing = async {
+                R::sleep(3 * SECOND).await;
+                cluster.heal_all();
+            };
+            let put = writer.put(PutRequest::new("k", ""));
+            let (put, read, ()) = join3(put, reader.range(RangeRequest::key("k")), healing).await;
+            assert!(put.is_ok() && read.is_ok(), "seed {seed}: {put:?}, {read:?}");
+        });
+    }
+}
+
+/// Puts new keys until `end`, and returns the answer for each.
+async fn write_until(
+    client: &Client<Channel>,
+    writer: usize,
+    end: SimInstant,
+) -> Vec<(String, Result<i64, Status>)> {
+    let mut answers = Vec::new();
+    while SimInstant::now() < end {
+        let key = format!("{writer}/{}", answers.len());
+        // Large commands do not share the stream to the leader.
+        let value = vec![0; if writer == 0 { 40_000 } else { 1 }];
+        let put = client.kv().put(PutRequest::new(key.clone(), value)).await;
+        answers.push((key, put.map(|it| it.into_inner().header.unwrap_or_default().revision)));
+    }
+    answers
+}
+
+#[test]
+fn a_forwarded_write_succeeds_exactly_if_it_outlives_its_leader() {
+    for seed in 0..24 {
+        run_client(seed, ClusterConfig::default(), async move |cluster, host| {
+            until_led(&host).await;
+            let leader = cluster.leader().expect("somebody leads after a write");
+            let (follower, delay) = (leader % 3 + 1, Duration::from_millis(50 + seed));
+            let client = client(&host, follower).await;
+            let end = SimInstant::now() + 2 * delay;
+            let fault = async {
+                R::sleep(delay).await;
+                match seed % 3 {
+                    0 => cluster.kill(leader),
+                    1 => cluster.isolate(leader),
+                    _ => cluster.reset_connections(leader, follower),
+                }
+            };
+            let writers: Vec<_> = (0..6).map(|writer| write_until(&client, writer, end)).collect();
+            let (answers, ()) = join(join_all(writers), fault).await;
+            for (key, answer) in answers.into_iter().flatten() {
+                let read = client.kv().range(RangeRequest::key(key)).await.expect("a quorum lives");
+                let stored = read.get_ref().kvs.first().map(|it| (it.mod_revision, it.version));
+                assert_eq!(
+                    stored,
+                    answer.as_ref().ok().map(|it| (*it, 1)),
+                    "seed {seed}: {answer:?}"
+                );
+                if let Err(status) = answer {
+                    assert!(status.message().starts_with(Error::Timeout.message()), "{status:?}");
+                }
+            }
+        });
+    }
 }

@@ -61,7 +61,7 @@ impl<R: Runtime> AuthService<R> {
     ) -> Result<Option<ResponseHeader>, Status> {
         let by = self.by(metadata).await?;
         let answer = self.replica.propose(by, Command::Auth(command)).await;
-        let answer = answer.map_err(error_mapping::unavailable)?;
+        let answer = answer.map_err(error_mapping::proposal)?;
         answer.outcome.map_err(error_mapping::rejection)?;
         Ok(header::at(&self.replica, answer.revision))
     }
@@ -72,7 +72,7 @@ impl<R: Runtime> AuthService<R> {
         metadata: &MetadataMap,
         look: impl FnOnce(&detcd_machine::Auth, &Requester) -> Result<T, AuthRejection>,
     ) -> Result<T, Status> {
-        self.replica.read_barrier().await.map_err(error_mapping::unavailable)?;
+        self.replica.read_barrier().await.map_err(error_mapping::proposal)?;
         let by = self.by(metadata).await?;
         let found = self.replica.with_auth(|auth| look(auth, &by));
         Ok(found.map_err(error_mapping::auth)?)
@@ -136,7 +136,7 @@ impl<R: Runtime> AuthService<R> {
             token: token.clone(),
         };
         let asked = self.replica.propose_indexed(Requester::Anonymous, Command::Auth(command));
-        let (index, answer) = asked.await.map_err(error_mapping::unavailable)?;
+        let (index, answer) = asked.await.map_err(error_mapping::proposal)?;
         match answer.outcome {
             Ok(Outcome::Auth(auth_revision)) => {
                 let issued = self.replica.tokens().issued(&token, index, user, auth_revision);

@@ -7,8 +7,8 @@ use detcd_api::peer::entry::Payload;
 use detcd_api::peer::{self, MembershipRefusal, PeerError};
 use detcd_api::{Client, Error};
 use detcd_node::grpc::Channel;
-use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join, try_join_all};
+use futures_util::{FutureExt, stream};
 use openraft_rt::AsyncRuntime;
 use prost::Message;
 use sim::SimRuntime;
@@ -18,7 +18,6 @@ use super::peer_calls::StandIn;
 use super::scripted_leader::Script;
 use super::{Experiment, Lab, REACTION, settings, wait};
 use crate::run::operator::drills::isolation::watch_with_leader;
-use crate::run::operator::drills::leases::renew;
 use crate::run::operator::drills::requests::{answer, refused, versions};
 use crate::run::operator::mistakes::{Checked, require};
 use crate::run::shared::Shared;
@@ -120,7 +119,16 @@ impl Follower {
                 Kind::SmallPut => put(0).await.map(drop),
                 Kind::LargePut => put(40_000).await.map(drop),
                 Kind::Read => client.kv().range(RangeRequest::key("a")).await.map(drop),
-                Kind::Renewal => renew(client, 1).boxed().await.map(drop),
+                Kind::Renewal => {
+                    let requests = stream::iter([LeaseKeepAliveRequest { id: 1 }]);
+                    let mut responses =
+                        client.lease().lease_keep_alive(requests).await?.into_inner();
+                    responses
+                        .message()
+                        .await?
+                        .map(drop)
+                        .ok_or_else(|| Status::unknown("no renewal"))
+                }
                 Kind::TimeToLive => {
                     let request = LeaseTimeToLiveRequest { id: 1, keys: false };
                     client.lease().lease_time_to_live(request).await.map(drop)
@@ -137,6 +145,10 @@ impl Follower {
         };
         match SimRuntime::timeout(REACTION, asking.boxed()).await {
             Ok(Err(status)) if status.message() == Error::KeyNotFound.message() => Ok(()),
+            // etcd sends this error without its usual prefix.
+            Ok(Err(status)) if status.message() == "context deadline exceeded" => {
+                Err(Error::DeadlineExceeded.into())
+            }
             given => given.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer"))),
         }
     }
@@ -199,28 +211,31 @@ impl Follower {
     /// The follower repeats a request only if the leader has not executed it, or if a second execution does no harm.
     async fn errors(&self) -> Checked {
         for kind in KINDS {
-            let is_change = matches!(kind, Kind::SmallPut | Kind::LargePut | Kind::Removal);
-            let unknown = is_change.then_some(Error::LeaderChanged);
-            let no_quorum = match kind {
-                Kind::Renewal => Error::NotPrimaryLessor,
-                Kind::TimeToLive => Error::LeaderChanged,
-                _ => Error::NoLeader,
+            let unknown = match kind {
+                // The follower waits for the entry, which never comes.
+                Kind::SmallPut | Kind::LargePut => Some(Error::Timeout),
+                Kind::Removal => Some(Error::TimeoutDueToLeaderFail),
+                _ => None,
             };
             for (error, due) in [
                 (PeerError::NotLeader, None),
                 (PeerError::LeaderChanged, unknown),
                 (PeerError::Stopped, unknown),
                 (PeerError::Unspecified, unknown),
-                (PeerError::Timeout, Some(no_quorum)),
+                (PeerError::Timeout, None),
                 (PeerError::TooManyRequests, Some(Error::RequestTooManyRequests)),
             ] {
                 self.script.lock().error = Some(error);
                 let time = self.expect(&format!("the error {error:?}"), kind, due).await?;
                 let requests = self.take_requests();
                 // A retry comes after a pause.
-                let pause = Duration::from_millis(if due.is_none() { 20 } else { 0 });
+                let pause = match due {
+                    None => Duration::from_millis(20),
+                    Some(Error::Timeout) => self.lab.config.request_timeout(),
+                    Some(_) => Duration::ZERO,
+                };
                 let is_right = requests.len() == 1 + usize::from(due.is_none())
-                    && (pause..Duration::from_millis(200)).contains(&time);
+                    && (pause..pause + Duration::from_millis(180)).contains(&time);
                 require(is_right, || {
                     format!("with the error {error:?}, {kind:?} sends {requests:?} in {time:?}")
                 })?;
@@ -337,25 +352,34 @@ impl Follower {
 
     /// The error tells whether the follower still has a leader, and whether it has sent the request.
     async fn timeouts(&self) -> Checked {
-        let (limit, patience) = (self.lab.config.request_timeout(), self.lab.plan.election_timeout);
+        let limit = self.lab.config.request_timeout();
         self.script.lock().index = self.leader.next_id().index;
         let mut watch = self.leader.during(watch_with_leader(&self.client).boxed()).await?;
         self.leader
             .during(self.expect_late("no commit", &INDEXED, Error::Timeout, limit).boxed())
             .await?;
-        self.expect_late("a lost leader", &INDEXED, Error::TimeoutDueToConnectionLost, limit)
-            .await?;
+        self.expect_late("a lost leader", &INDEXED, Error::Timeout, limit).await?;
         let ending = watch.message().now_or_never().unwrap_or(Ok(None));
         refused("a watch without a leader", ending, Error::NoLeader)?;
         self.take_requests();
-        self.expect_late("no leader", &KINDS, Error::NoLeader, 2 * patience).await?;
+        let (puts, leases) = ([Kind::SmallPut, Kind::LargePut], [Kind::Renewal, Kind::TimeToLive]);
+        try_join_all([
+            self.expect_late("no leader", &puts, Error::DeadlineExceeded, limit),
+            self.expect_late("no leader", &leases, Error::NoLeader, limit),
+            self.expect_late("no leader", &[Kind::Read, Kind::Removal], Error::Timeout, limit),
+        ])
+        .await?;
         let requests = self.take_requests();
         require(requests.is_empty(), || format!("a follower without a leader sends {requests:?}"))?;
 
-        // The follower abandons a query that a silent leader has accepted, and waits for another leader.
+        // A query that a silent leader has accepted ends like one that found no leader.
         self.leader.heartbeat().await?;
         self.lab.members.host(1).pause();
-        let queries = [Kind::Read, Kind::Renewal, Kind::TimeToLive];
-        self.expect_late("a paused leader", &queries, Error::NoLeader, patience * 39 / 10).await
+        try_join_all([
+            self.expect_late("a paused leader", &leases, Error::NoLeader, limit),
+            self.expect_late("a paused leader", &[Kind::Read], Error::Timeout, limit),
+        ])
+        .await
+        .map(drop)
     }
 }

@@ -145,7 +145,7 @@ async fn unfinished_change(lab: Lab) -> Checked {
         None => !remains,
         Some(Some(Error::PeerURLExist)) => remains,
         // The successor may be the member that leaves.
-        Some(Some(Error::LeaderChanged | Error::NoLeader | Error::Stopped)) => true,
+        Some(Some(Error::TimeoutDueToLeaderFail | Error::Timeout | Error::Stopped)) => true,
         Some(Some(_)) => false,
         Some(None) => error.as_ref().is_some_and(|it| it.code() == Code::DeadlineExceeded),
     };

@@ -135,7 +135,7 @@ async fn perform(lab: Lab) -> Checked {
     let outage = async {
         lab.members.cluster.kill(1);
         _ = join(read(), put(follower, "a", 0)).await;
-        // A request waits two election timeouts for a leader.
+        // The member holds the put for longer than its client waits.
         _ = read().await;
         Ok(())
     };
