@@ -83,6 +83,7 @@ impl<R: Runtime> State<R> {
             self.check_begun.notify_one();
         }
         core.fingerprints.applied(digest);
+        self.space.note(by, command, &applied);
         let compacting = core.machine.compaction_pending();
         drop(core);
         publish(&applied);

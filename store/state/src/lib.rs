@@ -21,6 +21,7 @@ mod meter;
 mod prefix_usage;
 mod read;
 mod read_txn;
+mod space;
 mod tickets;
 mod watermark;
 
@@ -50,6 +51,7 @@ pub use self::loaded_index::LoadedIndex;
 pub use self::meter::StateMeter;
 pub use self::prefix_usage::PrefixUsage;
 pub use self::read::{ChargedRange, Delivery, RangeAnswer, ReadError};
+pub use self::space::Space;
 pub use self::tickets::{Ticket, Tickets};
 pub use detcd_convert::Answer;
 
@@ -72,6 +74,7 @@ pub struct State<R: Runtime> {
     check_begun: Notify,
     meter: StateMeter,
     tickets: Tickets,
+    space: Space,
 }
 
 /// The fields that must change together, and are therefore protected by one lock.
@@ -115,6 +118,7 @@ impl<R: Runtime> State<R> {
             compaction: Arc::new(Notify::new()),
             meter: StateMeter::default(),
             tickets: Tickets::default(),
+            space: Space::default(),
         })
     }
 
@@ -138,6 +142,10 @@ impl<R: Runtime> State<R> {
 
     pub fn tickets(&self) -> &Tickets {
         &self.tickets
+    }
+
+    pub fn space(&self) -> &Space {
+        &self.space
     }
 
     fn sizes(&self) -> Sizes {

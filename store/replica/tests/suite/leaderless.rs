@@ -28,7 +28,7 @@ fn requiring_leader<T>(message: T) -> Request<T> {
     request
 }
 
-async fn client(host: &ClientHost, member: usize) -> Client<Channel> {
+pub(crate) async fn client(host: &ClientHost, member: usize) -> Client<Channel> {
     loop {
         if let Ok(client) = host.api(member, LIMIT).await {
             return client;
@@ -38,7 +38,7 @@ async fn client(host: &ClientHost, member: usize) -> Client<Channel> {
 }
 
 /// Waits until the cluster acknowledges a write.
-async fn until_led(host: &ClientHost) {
+pub(crate) async fn until_led(host: &ClientHost) {
     loop {
         let put = PutRequest::new("begun", "");
         let client = client(host, 1).await;

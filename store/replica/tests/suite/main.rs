@@ -3,4 +3,5 @@
 mod leaderless;
 mod operator;
 mod peer_messages;
+mod quota;
 mod split_clusters;

@@ -20,7 +20,7 @@ const DISARM_INTERVAL: Duration = Duration::from_secs(6);
 const REVOCATION_RETRY: Duration = Duration::from_secs(4);
 
 impl Instructor {
-    /// NOSPACE stops the requests that need space, until an operator or `auto-disarm` clears the alarm. CORRUPT stops
+    /// NOSPACE stops the requests that need space, and `auto-disarm` leaves an operator's alarm alone. CORRUPT stops
     /// all writes. A lease that expires during an alarm is gone soon afterwards.
     pub(super) async fn alarm(&mut self) -> Checked {
         if self.plan.quota > 0 {
@@ -48,24 +48,21 @@ impl Instructor {
             "the answer does not list the raised alarm".to_owned()
         })?;
         SimRuntime::sleep(DISARM_INTERVAL.max(2 * ttl)).await;
-        if !self.plan.auto_disarm || kind == AlarmType::Corrupt {
-            refused("a put", answer(kv.put(put.clone())).await, error)?;
-            let grant =
-                answer(client.lease().lease_grant(LeaseGrantRequest { ttl: 5, id: 0 })).await;
-            refused("a lease grant", grant, error)?;
-            let deleted = answer(kv.delete_range(DeleteRangeRequest::key("absent"))).await;
-            match kind {
-                AlarmType::Corrupt => refused("a deletion", deleted, error)?,
-                _ => drop(accepted("a deletion", deleted)?),
-            }
-            require(self.get(member, "/health").await.is_err(), || {
-                "/health passes during the alarm".to_owned()
-            })?;
-            accepted(
-                "clearing the alarm",
-                answer(maintenance.alarm(request(AlarmAction::Deactivate))).await,
-            )?;
+        refused("a put", answer(kv.put(put.clone())).await, error)?;
+        let grant = answer(client.lease().lease_grant(LeaseGrantRequest { ttl: 5, id: 0 })).await;
+        refused("a lease grant", grant, error)?;
+        let deleted = answer(kv.delete_range(DeleteRangeRequest::key("absent"))).await;
+        match kind {
+            AlarmType::Corrupt => refused("a deletion", deleted, error)?,
+            _ => drop(accepted("a deletion", deleted)?),
         }
+        require(self.get(member, "/health").await.is_err(), || {
+            "/health passes during the alarm".to_owned()
+        })?;
+        accepted(
+            "clearing the alarm",
+            answer(maintenance.alarm(request(AlarmAction::Deactivate))).await,
+        )?;
         if kind == AlarmType::Corrupt {
             if self.dice.percent(50) {
                 let revoked =
