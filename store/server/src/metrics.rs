@@ -9,7 +9,7 @@ use detcd_config::version;
 use detcd_convert as convert;
 use detcd_replica::{MemberStatus, Replica};
 use detcd_runtime::{Process, Runtime};
-use detcd_telemetry::meter::gauges;
+use detcd_telemetry::meter::{gauges, histogram};
 use prometheus::core::Collector;
 use prometheus::{Counter, Gauge, IntCounter, IntGauge, Opts, Registry, TextEncoder};
 
@@ -52,6 +52,7 @@ pub(super) fn text<R: Runtime>(replica: &Replica<R>, monitor: &Monitor) -> Strin
     let status = replica.status();
     cluster(&page, replica, &status);
     peers(&page, replica);
+    absent_parts(&page);
     features(&page, &replica.config());
     database(&page, replica, &status);
     budget(&page, replica.budget());
@@ -61,6 +62,11 @@ pub(super) fn text<R: Runtime>(replica: &Replica<R>, monitor: &Monitor) -> Strin
     monitor.calls.collectors().into_iter().for_each(|metric| page.register(metric));
     let mut families = page.0.gather();
     families.extend(monitor.registry.gather());
+    for mut commits in replica.state().storage().meter().commits.collect() {
+        // Of the three phases of etcd's commit, detcd has only this one.
+        commits.set_name("etcd_debugging_disk_backend_commit_write_duration_seconds".to_owned());
+        families.push(commits);
+    }
     families.sort_by(|one, other| one.name().cmp(other.name()));
     TextEncoder::new().encode_to_string(&families).expect("a string can be written")
 }
@@ -104,6 +110,21 @@ fn cluster<R: Runtime>(page: &Page, replica: &Replica<R>, status: &MemberStatus)
         alarms.with_label_values(&[member.as_str(), kind]).set(1);
     }
     page.register(Box::new(alarms));
+}
+
+/// Monitoring templates report an error for a missing metric, even if it measures work that detcd never does.
+fn absent_parts(page: &Page) {
+    let help = "Always 0, as in etcd 3.7, because there is no v2 API.";
+    page.counter("etcd_debugging_store_expires_total", help, 0);
+    page.counter("etcd_debugging_store_watch_requests_total", help, 0);
+    page.gauge("etcd_debugging_store_watchers", help, 0);
+    for step in
+        ["disk_backend_commit_rebalance", "disk_backend_commit_spill", "snap_save_marshalling"]
+    {
+        let name = format!("etcd_debugging_{step}_duration_seconds");
+        let help = "Always empty, because the database needs no such step.";
+        page.register(Box::new(histogram(&name, help, 0.001, 14)));
+    }
 }
 
 /// Reports whether each feature gate is enabled. Lists only the gates that are configurable in detcd.

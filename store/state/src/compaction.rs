@@ -139,8 +139,10 @@ impl<R: Runtime> State<R> {
     fn stage_removals(&self, changes: Vec<Change>, epoch: u64) -> bool {
         let core = self.read_core();
         if core.epoch == epoch {
+            let begin = R::Instant::now();
             self.meter.compacted(&changes, R::wall_clock());
             self.storage.stage(core.last_applied.clone(), changes);
+            self.meter.removal_paused(begin.elapsed());
         }
         core.epoch == epoch
     }

@@ -88,6 +88,12 @@ meter! {
             0.5,
             14,
         ),
+        removal_pauses: Histogram = histogram(
+            "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
+            "Times for which a step of a compaction blocked writes while it removed rows.",
+            1.0,
+            13,
+        ),
         snapshots: Histogram = histogram(
             "etcd_disk_backend_snapshot_duration_seconds",
             "Durations of sending the database to a client.",
@@ -183,6 +189,10 @@ impl StateMeter {
 
     pub(super) fn index_paused(&self, duration: Duration) {
         self.instruments.index_pauses.observe(duration.as_secs_f64() * 1e3);
+    }
+
+    pub(super) fn removal_paused(&self, duration: Duration) {
+        self.instruments.removal_pauses.observe(duration.as_secs_f64() * 1e3);
     }
 
     pub fn lease_renewed(&self) {
