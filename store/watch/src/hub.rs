@@ -136,6 +136,11 @@ impl Hub {
         Counts { streams: state.queues.len(), synced: state.index.len(), unsynced }
     }
 
+    pub(super) fn pending_events(&self) -> usize {
+        let queues: Vec<_> = self.state().queues.values().cloned().collect();
+        queues.iter().map(|queue| queue.event_count()).sum()
+    }
+
     pub fn watchers(&self) -> Vec<WatcherStatus> {
         let state = self.state();
         let synced = state.index.watchers().map(|watcher| WatcherStatus { watcher, lags_at: None });

@@ -237,6 +237,14 @@ impl Queue {
         self.state().bytes
     }
 
+    pub(super) fn event_count(&self) -> usize {
+        let events = |output: &Output| match output {
+            Output::Events(delivery) => delivery.events.len(),
+            _ => 0,
+        };
+        self.state().outputs.iter().map(events).sum()
+    }
+
     pub(super) fn lagging_count(&self) -> usize {
         self.state().lagging.len()
     }
