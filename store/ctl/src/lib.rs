@@ -42,5 +42,6 @@ pub mod session;
 mod survey;
 mod terminal;
 mod tls;
+mod tls_verdict;
 mod transport;
 pub mod txn_script;

@@ -21,6 +21,7 @@ use crate::endpoint::{Address, Endpoint, Security};
 use crate::failure::Result;
 use crate::message_limits::Inspection;
 use crate::tls::{self, Files};
+use crate::tls_verdict;
 
 const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);
 
@@ -87,10 +88,16 @@ impl Transport {
         let origin = Uri::try_from(format!("{scheme}://{}", dialer.endpoint.authority()));
         let origin = origin.map_err(|error| format!("{endpoint}: {error}"))?;
         let connecting = async {
-            let stream = dialer.connect().await;
-            let stream = stream
-                .map_err(|source| ChannelError::Connect { address: endpoint.to_owned(), source })?;
-            grpc::connect_over::<TokioRuntime>(stream, endpoint, self.keep_alive).await
+            let failed = |source| ChannelError::Connect { address: endpoint.to_owned(), source };
+            let begin =
+                |stream| grpc::connect_over::<TokioRuntime>(stream, endpoint, self.keep_alive);
+            let stream = dialer.connect().await.map_err(failed)?;
+            if dialer.tls.is_none() {
+                return begin(stream).await;
+            }
+            let (stream, verdict) = tls_verdict::observe(stream);
+            let channel = begin(stream).await?;
+            verdict.await.map(|()| channel).map_err(failed)
         };
         match TokioRuntime::timeout(self.dial_timeout, connecting).await {
             Ok(Ok(channel)) => Ok((channel, origin)),

@@ -24,6 +24,13 @@ Handshakes of OpenSSL with a member that requires certificates (contracts K30, K
   foreign 000
   misnamed 000
 
+The tool tells why the server refuses it.
+
+  $ etcdctl --endpoints https://127.0.0.1:2379 --cacert ca.crt --cert revoked.crt --key revoked.key get none 2>&1 | tail -2
+  Cause: *the server refused the connection with the TLS alert CertificateRevoked; check --cert and --key* (glob)
+  Error: context deadline exceeded
+  [1]
+
 The tool refuses a server whose certificate is for another address.
 
   $ etcdctl --endpoints https://127.0.0.1:2379 --cacert ca.crt --cert good.crt --key good.key get none
