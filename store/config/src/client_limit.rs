@@ -5,6 +5,9 @@ use std::str::FromStr;
 
 /// Every request is compared with every entry.
 const LIMITS_MAX: usize = 1000;
+const QUOTES: [char; 2] = ['"', '\''];
+/// These count as part of a name only after a backslash.
+const SPECIAL: [char; 3] = ['"', '\'', '*'];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientLimit {
@@ -33,8 +36,8 @@ impl FromStr for ClientLimit {
 fn parse(text: &str) -> Result<ClientLimit, String> {
     let mut words = text.split_whitespace().map(|word| word.split_once('=').unwrap_or((word, "")));
     let subject = match words.next().filter(|(_, value)| !value.is_empty()) {
-        Some(("prefix", prefix)) => LimitSubject::Prefix(prefix.to_owned()),
-        Some(("user", user)) => LimitSubject::User(user.to_owned()),
+        Some(("prefix", prefix)) => LimitSubject::Prefix(literal(prefix, true)?),
+        Some(("user", user)) => LimitSubject::User(literal(user, false)?),
         _ => return Err("begin with prefix=PREFIX or user=NAME".to_owned()),
     };
     let mut limit = ClientLimit { subject, bytes: None, keys: None, rate: None };
@@ -61,6 +64,29 @@ fn parse(text: &str) -> Result<ClientLimit, String> {
     }
 }
 
+/// Removes enclosing quotes, and the stars that end a prefix. Taken literally, they would match no key.
+fn literal(text: &str, is_prefix: bool) -> Result<String, String> {
+    let unquoted = QUOTES.iter().find_map(|it| text.strip_prefix(*it)?.strip_suffix(*it));
+    let (mut rest, mut name) = (unquoted.unwrap_or(text).chars().peekable(), String::new());
+    while let Some(next) = rest.next() {
+        match next {
+            '\\' => name.push(rest.next_if(|it| SPECIAL.contains(it)).unwrap_or(next)),
+            '*' if is_prefix && rest.clone().all(|it| it == '*') => break,
+            _ if SPECIAL.contains(&next) => {
+                return Err(format!(
+                    "a name is no pattern and has no spaces; remove the {next}, or write \\{next} to match it"
+                ));
+            }
+            _ => name.push(next),
+        }
+    }
+    if name.is_empty() {
+        Err("the name is empty; give at least one character".to_owned())
+    } else {
+        Ok(name)
+    }
+}
+
 pub(super) fn problem(limits: &[ClientLimit]) -> Option<String> {
     if limits.len() > LIMITS_MAX {
         return Some(format!("--client-limits must have at most {LIMITS_MAX} entries"));
@@ -72,10 +98,12 @@ pub(super) fn problem(limits: &[ClientLimit]) -> Option<String> {
 
 impl fmt::Display for LimitSubject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Prefix(prefix) => write!(f, "prefix={prefix}"),
-            Self::User(user) => write!(f, "user={user}"),
-        }
+        let (kind, name) = match self {
+            Self::Prefix(prefix) => ("prefix", prefix),
+            Self::User(user) => ("user", user),
+        };
+        let escape = |name: String, it| name.replace(it, &format!("\\{it}"));
+        write!(f, "{kind}={}", SPECIAL.into_iter().fold(name.clone(), escape))
     }
 }
 
@@ -101,10 +129,27 @@ mod tests {
     }
 
     #[test]
+    fn every_spelling_of_a_prefix_limits_the_same_keys() {
+        for number in 0..625 {
+            let letters = [1, 5, 25, 125].map(|it| ['a', '*', '"', '\'', '\\'][number / it % 5]);
+            let subject = LimitSubject::Prefix(String::from_iter(letters) + "/");
+            let name = subject.to_string().replace("prefix=", "");
+            for form in ["N", "N*", "N**", "'N'", "\"N\"", "\"N*\""] {
+                let text = format!("prefix={} keys=1", form.replace('N', &name));
+                assert_eq!(parse(&text).unwrap().subject, subject, "{text}");
+            }
+        }
+    }
+
+    #[test]
     fn errors_name_the_cause() {
         for (text, expected) in [
             ("keys=1", "begin with"),
             ("prefix= keys=1", "begin with"),
+            ("prefix=/*/a keys=1", "no pattern"),
+            ("prefix='/a b' keys=1", "no spaces"),
+            ("user=* keys=1", "no pattern"),
+            ("prefix=* keys=1", "empty"),
             ("prefix=/a", "after a space"),
             ("prefix=/a bytes=1GB", "without a unit"),
             ("prefix=/a keys=-1", "whole number"),
