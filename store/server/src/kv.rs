@@ -63,10 +63,12 @@ impl<R: Runtime> KvService<R> {
     async fn write(
         &self,
         caller: &Caller,
-        bytes: usize,
+        (bytes, cost): (usize, u64),
         command: Command,
     ) -> Result<(i64, Outcome), Status> {
         let admitted = self.admission.write(caller, &command, bytes).await?;
+        // A write that a limit refuses must not raise the alarm.
+        self.room(cost).await?;
         let (replica, by) = (self.replica.clone(), caller.by.clone());
         let answer = self.abandoned.propose(replica, admitted, by, command).await;
         Ok(accepted(answer.map_err(error_mapping::proposal)?)?)
@@ -162,11 +164,8 @@ impl<R: Runtime> KvService<R> {
         validate::put(&request)?;
         self.limits().check_size(&request)?;
         let caller = Caller::identify(&self.replica, &metadata, extensions).await?;
-        self.room(request_cost::put(&request)).await?;
-        match self
-            .write(&caller, request.encoded_len(), Command::Put(convert::put(request)))
-            .await?
-        {
+        let sizes = (request.encoded_len(), request_cost::put(&request));
+        match self.write(&caller, sizes, Command::Put(convert::put(request))).await? {
             (revision, Outcome::Put(outcome)) => {
                 let header = header::at(&self.replica, revision);
                 Ok(Response::new(convert::put_response(&outcome, header)))
@@ -186,7 +185,7 @@ impl<R: Runtime> KvService<R> {
         match self
             .write(
                 &caller,
-                request.encoded_len(),
+                (request.encoded_len(), 0),
                 Command::DeleteRange(convert::delete_range(request)),
             )
             .await?
@@ -216,13 +215,11 @@ impl<R: Runtime> KvService<R> {
             self.read_barrier().await?;
         }
         let caller = Caller::identify(&self.replica, &metadata, extensions).await?;
-        if path == Path::Propose {
-            self.room(request_cost::txn(&request)).await?;
-        }
+        let cost = request_cost::txn(&request);
         let (bytes, mut rows) = (request.encoded_len(), caller.account.result());
         let txn = convert::txn(request);
         let answer = match path {
-            Path::Propose => self.write(&caller, bytes, Command::Txn(txn)).await?,
+            Path::Propose => self.write(&caller, (bytes, cost), Command::Txn(txn)).await?,
             Path::Linearizable | Path::Serializable => {
                 self.admission.check(&caller, || TxnOp::Txn(txn.clone())).await?;
                 let answer =

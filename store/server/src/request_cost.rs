@@ -4,7 +4,7 @@ use detcd_api::etcdserverpb::request_op::Request as Op;
 use detcd_api::etcdserverpb::{PutRequest, RequestOp, TxnRequest};
 
 /// etcd's estimate for the metadata of one key.
-const PUT_OVERHEAD_BYTES: u64 = 256;
+pub(crate) const PUT_OVERHEAD_BYTES: u64 = 256;
 
 pub(crate) fn put(request: &PutRequest) -> u64 {
     PUT_OVERHEAD_BYTES + (request.key.len() + request.value.len()) as u64

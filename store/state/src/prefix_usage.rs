@@ -128,7 +128,7 @@ impl<R: Runtime> State<R> {
     }
 }
 
-fn size(row: &Row) -> i64 {
+pub(super) fn size(row: &Row) -> i64 {
     match row {
         Row::Value(kv) => (kv.key.len() + kv.value.len()) as i64,
         Row::Tombstone { .. } => 0,

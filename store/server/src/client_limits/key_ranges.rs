@@ -31,6 +31,11 @@ pub(super) fn of(subject: &LimitSubject, auth: &Auth) -> Vec<KeyRange> {
     }
 }
 
+pub(super) fn contain(ranges: &[KeyRange], key: &Bytes) -> bool {
+    let begun = &ranges[..ranges.partition_point(|(start, _)| start <= key)];
+    begun.last().is_some_and(|(_, end)| end.as_ref().is_none_or(|end| key < end))
+}
+
 fn writable<'a>(permissions: impl Iterator<Item = &'a Permission>) -> Vec<KeyRange> {
     let range = |Permission { key, range_end, .. }: &Permission| match range_end[..] {
         [] => (key.clone(), Some([key, &[0][..]].concat().into())),

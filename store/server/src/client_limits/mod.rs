@@ -1,8 +1,9 @@
 //! Enforces `--client-limits`.
 //!
-//! Like the database's quota, the limits are checked by the member that receives a request, before it is proposed. So
+//! The limits are checked by the member that receives a request, before it is proposed. So
 //! they need no replicated state, and members may have different settings during a change.
 
+mod history;
 mod key_ranges;
 mod rate;
 mod size;
@@ -17,6 +18,7 @@ use detcd_runtime::Runtime;
 use openraft_rt::Instant;
 use tonic::Status;
 
+use self::history::History;
 use self::rate::Rate;
 use self::size::Size;
 use crate::{error_mapping, identity};
@@ -35,6 +37,7 @@ struct Entry {
     limit: ClientLimit,
     rate: Rate,
     size: Option<Size>,
+    history: History,
 }
 
 impl<R: Runtime> ClientLimits<R> {
@@ -64,24 +67,38 @@ impl<R: Runtime> ClientLimits<R> {
         // A user's refused requests must not use up the rate of a prefix.
         entries.sort_by_key(|it| matches!(it.limit.subject, LimitSubject::Prefix(_)));
         let mut growths = Vec::new();
-        for Entry { limit, rate, size } in entries.iter().map(|entry| &**entry) {
+        for Entry { limit, rate, size, history } in entries.iter().map(|entry| &**entry) {
             let refuse = |excess: &str, advice: &str| {
                 account.report(Reason::Limit);
                 let subject = &limit.subject;
                 Status::resource_exhausted(format!(
-                    "etcdserver: {subject} is limited to {excess}; {advice}, or raise --client-limits"
+                    "etcdserver: {subject} is limited to {excess}; {advice} --client-limits"
                 ))
             };
             // The steps of locks and elections have no account. A refused step would leave its key behind.
             if let Some(per_second) = limit.rate.filter(|_| !account.is_unlimited())
                 && !rate.take(per_second, self.begin.elapsed())
             {
-                return Err(refuse(&format!("{per_second} requests per second"), "slow down"));
+                return Err(refuse(
+                    &format!("{per_second} requests per second"),
+                    "slow down, or raise",
+                ));
             }
             if let Some(size) = size {
                 let admitted = size.admit(replica.state(), limit, &operations).await;
                 let admitted = admitted.map_err(|error| error_mapping::range(error.into()))?;
-                growths.push(admitted.map_err(|excess| refuse(&excess, "delete keys"))?);
+                let growth = admitted.map_err(|excess| refuse(&excess, "delete keys, or raise"))?;
+                if let Some(written) = growth.all_written() {
+                    let has_room = history.has_room(replica, &limit.subject, written).await;
+                    if !has_room.map_err(|error| error_mapping::range(error.into()))? {
+                        let excess = "as much history as the database has free space";
+                        return Err(refuse(
+                            excess,
+                            "compact, raise --quota-backend-bytes, or change",
+                        ));
+                    }
+                }
+                growths.push(growth);
             }
         }
         Ok(growths)
@@ -101,6 +118,7 @@ impl<R: Runtime> ClientLimits<R> {
                     limit: limit.clone(),
                     rate: Rate::default(),
                     size: Size::of(limit),
+                    history: History::default(),
                 }),
             };
             *entries = config.client_limits.iter().map(entry).collect();

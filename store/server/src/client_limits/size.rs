@@ -12,6 +12,7 @@ use detcd_state::{PrefixUsage, ReadError, State};
 use tokio::sync::Mutex;
 
 use super::key_ranges::{self, KeyRange};
+use crate::request_cost::PUT_OVERHEAD_BYTES;
 
 #[derive(Debug, Default)]
 pub(super) struct Size {
@@ -27,6 +28,8 @@ struct Usage(BTreeMap<KeyRange, PrefixUsage>);
 struct InFlight {
     keys: AtomicI64,
     bytes: AtomicI64,
+    /// The size of the new rows, whether or not they replace others.
+    written: AtomicI64,
 }
 
 /// Counts a write as in flight until it is dropped.
@@ -35,6 +38,14 @@ pub(crate) struct Growth {
     in_flight: Arc<InFlight>,
     keys: i64,
     bytes: i64,
+    written: i64,
+}
+
+impl Growth {
+    /// The size of all rows in flight; `None` if this write puts nothing.
+    pub(super) fn all_written(&self) -> Option<u64> {
+        (self.written > 0).then(|| self.in_flight.written.load(SeqCst).cast_unsigned())
+    }
 }
 
 impl Size {
@@ -49,16 +60,19 @@ impl Size {
         limit: &ClientLimit,
         operations: &[&TxnOp],
     ) -> Result<Result<Growth, String>, ReadError> {
-        let (keys, bytes) = Self::growth(state, &limit.subject, operations).await?;
+        let (keys, bytes, written) = Self::growth(state, &limit.subject, operations).await?;
         if (keys, bytes) == (0, 0) {
-            return Ok(Ok(Growth::default()));
+            let in_flight = Arc::clone(&self.in_flight);
+            in_flight.written.fetch_add(written, SeqCst);
+            return Ok(Ok(Growth { in_flight, keys, bytes, written }));
         }
         let (mut usage, in_flight) = (self.usage.lock().await, Arc::clone(&self.in_flight));
         usage.cover(state.with_machine(|it| key_ranges::of(&limit.subject, it.auth())));
+        in_flight.written.fetch_add(written, SeqCst);
         // The state is read after these sums. A write that ends in between counts twice, but is never missed.
         let all_keys = keys + in_flight.keys.fetch_add(keys, SeqCst);
         let all_bytes = bytes + in_flight.bytes.fetch_add(bytes, SeqCst);
-        let growth = Growth { in_flight, keys, bytes };
+        let growth = Growth { in_flight, keys, bytes, written };
         if let Some(max) = limit.keys.filter(|_| keys > 0)
             && (all_keys + usage.keys(state).await?).cast_unsigned() > max
         {
@@ -72,12 +86,12 @@ impl Size {
         Ok(Ok(growth))
     }
 
-    /// The most keys and bytes that the puts can add, whichever branches run.
+    /// The most keys and bytes that the puts can add, whichever branches run, and the size of their rows.
     async fn growth<R: Runtime>(
         state: &State<R>,
         subject: &LimitSubject,
         operations: &[&TxnOp],
-    ) -> Result<(i64, i64), ReadError> {
+    ) -> Result<(i64, i64, i64), ReadError> {
         let prefix = match subject {
             LimitSubject::Prefix(prefix) => prefix,
             LimitSubject::User(_) => "",
@@ -91,13 +105,15 @@ impl Size {
                 *size = ((put.key.len() + put.value.len()) as i64).max(*size);
             }
         }
-        let (mut keys, mut bytes) = (0, 0);
+        let (mut keys, mut bytes, mut written) = (0, 0, 0);
         for (key, size) in sizes {
             let old = state.key_size(&key).await?;
             keys += i64::from(old.is_none());
             bytes += (size - old.unwrap_or(0)).max(0);
+            // A put with `ignore_value` writes the old value again.
+            written += size.max(old.unwrap_or(0)) + PUT_OVERHEAD_BYTES.cast_signed();
         }
-        Ok((keys, bytes))
+        Ok((keys, bytes, written))
     }
 }
 
@@ -131,5 +147,6 @@ impl Drop for Growth {
     fn drop(&mut self) {
         self.in_flight.keys.fetch_sub(self.keys, SeqCst);
         self.in_flight.bytes.fetch_sub(self.bytes, SeqCst);
+        self.in_flight.written.fetch_sub(self.written, SeqCst);
     }
 }

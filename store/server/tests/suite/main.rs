@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a failed test panics")]
 
 mod api;
+mod client_limits;
 mod concurrency;
 mod gateway;
 mod golden;
