@@ -23,6 +23,14 @@ impl Config {
             ("clients", &self.client_tls, &new.client_tls),
             ("peers", &self.peer_tls, &new.peer_tls),
         ] {
+            if old.client_cert_auth
+                && old.trusted_ca_file.is_empty()
+                && !new.requires_client_certificate()
+            {
+                problems.push(format!(
+                    "client-cert-auth for {kind} is missing; removing it needs a restart"
+                ));
+            }
             for ((name, was_on), (_, is_on)) in old.checks().into_iter().zip(new.checks()) {
                 if was_on && !is_on {
                     problems

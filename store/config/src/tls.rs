@@ -58,7 +58,7 @@ impl TlsOptions {
                 ));
             }
         }
-        if self.client_cert_auth && self.can_listen() && self.trusted_ca_file.is_empty() {
+        if self.client_cert_auth && self.auto_tls && self.trusted_ca_file.is_empty() {
             problems.push(format!(
                 "{prefix}client-cert-auth needs {prefix}trusted-ca-file, the CA of the certificates"
             ));
@@ -149,7 +149,7 @@ impl Config {
         peer.into_iter().chain(client)
     }
 
-    /// Like etcd, warns about each TLS setting that has no effect because a URL does not use TLS.
+    /// Warns about each URL that is less protected than the TLS settings suggest.
     pub fn tls_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         for (prefix, options, urls) in [
@@ -157,6 +157,14 @@ impl Config {
             ("--", &self.client_tls, &self.listen_client_http_urls),
             ("--peer-", &self.peer_tls, &self.listen_peer_urls),
         ] {
+            if options.client_cert_auth
+                && options.has_certificate()
+                && options.trusted_ca_file.is_empty()
+            {
+                warnings.extend(secure(urls).map(|url| {
+                    format!("{url} accepts certificates from every CA of the operating system; set {prefix}trusted-ca-file")
+                }));
+            }
             for url in plain(urls) {
                 if options.has_certificate() {
                     warnings.push(format!(

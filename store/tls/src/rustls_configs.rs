@@ -56,7 +56,7 @@ impl Files {
         };
         let pair = |certificate, key| Ok(optional(certificate)?.zip(optional(key)?));
         let trusted = match &*options.trusted_ca_file {
-            "" if options.auto_tls || !dials => None,
+            "" if options.auto_tls || !(dials || options.client_cert_auth) => None,
             "" => SYSTEM_BUNDLES.iter().find_map(|path| File::read(disk, path).ok()),
             path => Some(File::read(disk, path)?),
         };

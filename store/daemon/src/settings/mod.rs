@@ -325,7 +325,7 @@ fn certificate_years(text: &str) -> Result<u32, String> {
     }
 }
 
-/// Returns a warning for each TLS setting without effect, and clears `auto_tls` where a certificate is configured.
+/// Returns a warning for each TLS setting without effect, and clears those that etcd ignores.
 fn without_effect(config: &mut Config) -> Vec<String> {
     let mut warnings = config.tls_warnings();
     for (flag, tls) in
@@ -334,6 +334,11 @@ fn without_effect(config: &mut Config) -> Vec<String> {
         if tls.auto_tls && tls.has_certificate() {
             warnings.push(format!("{flag} has no effect, because there is a certificate"));
             tls.auto_tls = false;
+        }
+        if tls.auto_tls && tls.client_cert_auth && tls.trusted_ca_file.is_empty() {
+            warnings
+                .push(format!("with {flag}, client-cert-auth has no effect: anyone can connect"));
+            tls.client_cert_auth = false;
         }
     }
     warnings

@@ -434,3 +434,13 @@ fn an_even_number_of_founders_causes_a_warning() {
         ["a cluster of 2 members survives no more failures than a cluster of 1"]
     );
 }
+
+#[test]
+fn a_check_of_clients_without_a_ca_only_causes_a_warning() {
+    let check = ["--peer-client-cert-auth", "--listen-peer-urls=https://127.0.0.1:1"];
+    let automatic = settings_of(&[&check[..], &["--peer-auto-tls"]].concat(), &[]);
+    assert!(automatic.warnings[0].ends_with("anyone can connect"));
+    let own = settings_of(&[check, ["--peer-cert-file=a", "--peer-key-file=b"]].concat(), &[]);
+    assert!(own.warnings[0].ends_with("set --peer-trusted-ca-file"));
+    assert!(own.config.keeps_tls_checks(&automatic.config).is_err());
+}

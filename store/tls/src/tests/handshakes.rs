@@ -227,3 +227,14 @@ async fn files_are_replaced_together_or_not_at_all() {
     world.files.write_pair("client", &client);
     assert!(handshake(&acceptor, &old).await.is_err(), "the old CA is no longer trusted");
 }
+
+#[tokio::test]
+async fn without_a_ca_file_clients_need_a_ca_of_the_system() {
+    let (mut world, system) = (World::new(), Authority::new("system"));
+    world.server.trusted_ca_file.clear();
+    let alice = system.issue("alice", &[]);
+    world.refusal(&alice).await;
+    world.files.write("/etc/ssl/cert.pem", system.pem());
+    assert_eq!(world.connect(&alice).await, Ok(Some("alice".to_owned())));
+    world.refusal(&world.ca.issue("alice", &[])).await;
+}
