@@ -1,6 +1,7 @@
 //! The settings of the process, from its arguments, its environment or a configuration file.
 
 mod arguments;
+mod default_host;
 mod environment;
 mod file;
 mod flag;
@@ -274,6 +275,7 @@ fn member_config(Source { values, problems, warnings }: &mut Source) -> Config {
         Err(problem) => problems.push(format!("--auto-compaction-retention: {problem}")),
     }
     warnings.extend(without_effect(&mut config));
+    default_host::advertise(&mut config, default_host::address);
     let founders = config.others().len() + 1;
     if config.initial_cluster_state == ClusterState::New && founders.is_multiple_of(2) {
         let odd = founders - 1;
