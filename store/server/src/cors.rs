@@ -38,6 +38,16 @@ impl CorsPolicy {
         is_refused.then(|| super::http::refusal(StatusCode::FORBIDDEN, text.to_owned()))
     }
 
+    /// Whether the request may act with its cookies. A browser also adds them to the web sockets of foreign pages, so
+    /// the wildcard is not enough. Cookies do not tell the ports of a host apart.
+    pub(super) fn trusts_cookies<B>(&self, request: &Request<B>) -> bool {
+        let Some(origin) = request.headers().get(header::ORIGIN) else { return true };
+        let is_own =
+            |page: Uri| host(&HeaderMap::new(), &page) == host(request.headers(), request.uri());
+        self.origins.iter().any(|it| it == origin)
+            || Uri::try_from(origin.as_bytes()).is_ok_and(is_own)
+    }
+
     /// Returns the CORS headers for the response, or no headers if the request's origin is not allowed.
     pub(super) fn cors(&self, request: &HeaderMap) -> HeaderMap {
         let origin = request.get(header::ORIGIN);

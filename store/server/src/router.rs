@@ -143,6 +143,10 @@ impl<R: Runtime> ApiRouter<R> {
             Some(_) if paths::redirect(request.uri()).is_some() => self.page(request).await,
             Some(_) if self.names_user(&request) => http::refuse_certificate_user(),
             Some(_) if web_socket::is_requested(&request) => {
+                let mut request = request;
+                if !front.access.trusts_cookies(&request) {
+                    request.headers_mut().remove(axum::http::header::COOKIE);
+                }
                 match front.access.refuse_origin(request.headers()) {
                     Some(refusal) => refusal,
                     None => self.over_web_socket(request),

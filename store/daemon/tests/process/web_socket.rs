@@ -74,3 +74,20 @@ async fn a_large_range_is_one_message() {
     let answer: serde_json::Value = serde_json::from_str(&answer).unwrap();
     assert_eq!(answer["kvs"].as_array().unwrap().len(), 3);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cookie_logs_in_unless_a_foreign_page_sends_it() {
+    let (member, client) = serving(&["--bcrypt-cost=4", "--cors=*,http://a.example"]).await;
+    enable_auth(&client).await;
+    let login = AuthenticateRequest { name: "root".to_owned(), password: "secret".to_owned() };
+    let token = client.auth().authenticate(login).await.unwrap().into_inner().token;
+    for (origin, due) in [
+        ("", "revision"),
+        ("origin: http://a.example\r\n", "revision"),
+        ("origin: http://b.example\r\n", "user name is empty"),
+    ] {
+        let headers = format!("{origin}cookie: a=b; token={token}\r\n");
+        let answer = ask(&mut open(&member, "/v3/kv/put", &headers).1, r#"{"key":"aw=="}"#);
+        assert!(answer.contains(due), "{origin}{answer}");
+    }
+}

@@ -63,6 +63,8 @@ pub(crate) fn accept(mut request: Request<Body>, answer: Answer) -> Response<Bod
         head.headers.insert(header::AUTHORIZATION, token);
         let protocol = HeaderValue::from_static("Bearer");
         response.headers_mut().insert(header::SEC_WEBSOCKET_PROTOCOL, protocol);
+    } else if let Some(token) = cookie_token(&head.headers) {
+        head.headers.entry(header::AUTHORIZATION).or_insert(token);
     }
     head.method = Verb::POST;
     let bytes_max = Some(REQUEST_BYTES_MAX);
@@ -97,6 +99,11 @@ fn switching_protocols(request: &HeaderMap) -> Response<Body> {
 fn token(headers: &HeaderMap) -> Option<HeaderValue> {
     let protocols = headers.get(header::SEC_WEBSOCKET_PROTOCOL)?.to_str().ok()?;
     protocols.strip_prefix("Bearer,")?.trim().parse().ok()
+}
+
+fn cookie_token(headers: &HeaderMap) -> Option<HeaderValue> {
+    let mut cookies = headers.get(header::COOKIE)?.to_str().ok()?.split(';');
+    cookies.find_map(|it| it.trim().strip_prefix("token="))?.trim_matches('"').parse().ok()
 }
 
 /// Runs until the response ends or the client closes the socket.
