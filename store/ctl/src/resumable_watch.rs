@@ -14,7 +14,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Request, Status, Streaming};
 
-use crate::failure::Result;
+use crate::failure::{Failure, Result};
 use crate::session::Session;
 
 /// The initial backoff before the watch resumes on a new stream. It doubles after each failed
@@ -86,6 +86,9 @@ impl ResumableWatch {
                 Ok(Some(response)) if self.needs_login(&response) => response.cancel_reason,
                 Ok(Some(response)) => return Ok(response),
                 Ok(None) => "the server ended the stream".to_owned(),
+                Err(status) if status.message().contains("larger than max") => {
+                    return Err(Failure::interrupted(status.message()));
+                }
                 // Do not retry if the first stream was never confirmed, because the endpoint may
                 // not be an etcd server.
                 Err(status) if !is_lost(&status) || (self.is_first && !self.is_confirmed) => {

@@ -38,9 +38,13 @@ The client limits the size of messages. A request over the limit changes nothing
   [1]
   $ etcdctl get a --max-recv-bytes 44 --print-value-only
   1
-  $ ! etcdctl watch a --rev 1 --max-recv-bytes 40 2>errors && grep -o 'received message larger than max' errors
+  $ etcdctl watch a --rev 1 --max-recv-bytes 40 2>errors
+  [5]
+  $ grep -o 'received message larger than max' errors
   received message larger than max
-  $ ! etcdctl watch a --max-request-bytes 1 2>errors && grep -o 'send message larger than max' errors
+  $ etcdctl watch a --max-request-bytes 1 2>errors
+  [5]
+  $ grep -o 'send message larger than max' errors
   send message larger than max
 
 Unknown variables cause a warning (contract C2). Help goes to stdout and shows the name by which the tool was called
