@@ -4,6 +4,7 @@ use std::fmt;
 
 use detcd_api::Client;
 use detcd_api::etcdserverpb::*;
+use tonic::metadata::MetadataValue;
 use tonic::{Code, Status};
 
 use crate::channel::Channel;
@@ -53,11 +54,13 @@ impl fmt::Debug for Credentials {
     }
 }
 
-/// Adds the current user's token to a request, if authentication is on.
+/// Adds the current user's token to a request.
 pub fn with_token<T>(message: T, known: &ServerState) -> tonic::Request<T> {
     let mut request = tonic::Request::new(message);
-    let current_token = known.current_token.as_ref().filter(|_| known.auth_enabled);
-    if let Some(token) = current_token.and_then(|token| token.parse().ok()) {
+    if known.requires_leader {
+        request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
+    }
+    if let Some(token) = known.current_token.as_ref().and_then(|token| token.parse().ok()) {
         request.metadata_mut().insert("token", token);
     }
     request

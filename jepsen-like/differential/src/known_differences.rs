@@ -1,16 +1,10 @@
-//! Lists the expected differences between the two servers. Most arise because detcd implements etcd 3.7, but the test
-//! compares it with etcd 3.5.1.
-//!
-//! A rule excuses differences in specific fields, never a whole response. Requests that only one of the two etcd
-//! versions accepts are covered by detcd's own tests instead.
+//! Lists the expected differences between detcd and etcd 3.7. A rule excuses specific fields, never a whole response.
 
 use std::collections::BTreeMap;
 
-use detcd_api::Error;
 use detcd_api::etcdserverpb::RangeRequest;
 use detcd_api::etcdserverpb::range_request::SortTarget;
 
-use crate::auth::{Call, ROOT};
 use crate::fields::{Difference, Fields};
 use crate::request::Request;
 
@@ -37,7 +31,6 @@ impl Exchange<'_> {
 
 pub struct Rule {
     pub id: &'static str,
-    /// Describes the difference and names the etcd version that introduced it.
     pub description: &'static str,
     covers: fn(&Exchange<'_>, &Difference) -> bool,
 }
@@ -49,39 +42,18 @@ pub const RULES: &[Rule] = &[
         covers: |_, field| field.path.ends_with("header.raft_term"),
     },
     Rule {
-        id: "txn-check-order",
-        description: "3.5 checks all puts of a transaction before all ranges, 3.6 in their order",
-        covers: |exchange, field| {
-            let (answer, name) = field.path.rsplit_once('.').unwrap_or(("", &field.path));
-            ["code", "text"].contains(&name)
-                && matches!(exchange.request.bare(), Request::Txn(_) | Request::Watch(_))
-                && refused_by_the_state(exchange.etcd, answer)
-                && refused_by_the_state(exchange.detcd, answer)
-        },
-    },
-    Rule {
         id: "status",
         description: "versions, sizes and Raft indexes are specific to each server",
         covers: |exchange, field| {
             let own = [
                 "db_size",
                 "db_size_in_use",
-                "db_size_quota",
                 "raft_applied_index",
                 "raft_index",
                 "raft_term",
-                "storage_version",
                 "version",
             ];
-            matches!(exchange.request.bare(), Request::Status)
-                && (own.contains(&field.path.as_str()) || field.path.starts_with("downgrade_info"))
-        },
-    },
-    Rule {
-        id: "hash-revision",
-        description: "HashKV returns its revision only since 3.6",
-        covers: |exchange, field| {
-            matches!(exchange.request.bare(), Request::HashKv(_)) && field.path == "hash_revision"
+            matches!(exchange.request.bare(), Request::Status) && own.contains(&field.path.as_str())
         },
     },
     Rule {
@@ -99,49 +71,6 @@ pub const RULES: &[Rule] = &[
         },
     },
     Rule {
-        id: "refused-watch-id",
-        description: "a refused watch returns the requested id in 3.5 and -1 since 3.6 (G43)",
-        covers: |exchange, field| {
-            let refused = field.path.strip_suffix(".watch_id");
-            refused.is_some_and(|refused| {
-                let said =
-                    |fields: &Fields| fields.get(&format!("{refused}.cancel_reason")).cloned();
-                refused.starts_with("refused[")
-                    && field.detcd.as_deref() == Some("-1")
-                    && said(exchange.etcd).is_some_and(|text| text == NOT_PERMITTED)
-            })
-        },
-    },
-    Rule {
-        id: "refused-watch-reason",
-        description: "3.5 always reports a missing permission; 3.6 also reports an invalid token (G43, E66)",
-        covers: |_, field| {
-            let of_token = [Error::InvalidAuthToken, Error::AuthOldRevision, Error::UserEmpty];
-            let said = field.detcd.as_deref().unwrap_or_default();
-            field.path.starts_with("refused[")
-                && field.path.ends_with(".cancel_reason")
-                && field.etcd.as_deref() == Some(NOT_PERMITTED)
-                && of_token.iter().any(|reason| said.contains(reason.message()))
-        },
-    },
-    Rule {
-        id: "root-role",
-        description: "since 3.6 the role root lists all its permissions, before only the granted ones",
-        covers: |exchange, field| {
-            let of_root = |call: &Call| matches!(call, Call::RoleGet(get) if get.role == ROOT);
-            matches!(exchange.request.bare(), Request::Auth(call) if of_root(call))
-                && field.path.starts_with("perm")
-                && [
-                    ("perm.len()", "1"),
-                    ("perm[0].perm_type", "Readwrite"),
-                    ("perm[0].key", "b\"\""),
-                    ("perm[0].range_end", "b\"\\0\""),
-                ]
-                .iter()
-                .all(|(path, said)| exchange.detcd.get(*path).is_some_and(|value| value == said))
-        },
-    },
-    Rule {
         id: "sort-ties",
         description: "keys with equal sort targets have no defined order in long results (G14)",
         covers: |exchange, field| {
@@ -154,10 +83,6 @@ pub const RULES: &[Rule] = &[
         },
     },
 ];
-
-/// The cancel reason that etcd 3.5 sends for a refused watch.
-const NOT_PERMITTED: &str =
-    "\"rpc error: code = PermissionDenied desc = etcdserver: permission denied\"";
 
 /// The elements of the repeated field `list`, sorted for an order-independent comparison.
 fn elements(fields: &Fields, list: &str) -> Vec<BTreeMap<String, String>> {
@@ -182,15 +107,6 @@ fn sort_field(target: SortTarget) -> &'static str {
         SortTarget::Mod => "mod_revision",
         SortTarget::Value => "value",
     }
-}
-
-/// Whether a valid transaction was refused because of the store's state: a missing key or lease, or
-/// an unreadable revision.
-fn refused_by_the_state(fields: &Fields, answer: &str) -> bool {
-    let reasons = [Error::KeyNotFound, Error::LeaseNotFound, Error::FutureRev, Error::Compacted];
-    let path = if answer.is_empty() { "text".to_owned() } else { format!("{answer}.text") };
-    let text = fields.get(&path).map(String::as_str);
-    reasons.iter().any(|reason| text == Some(reason.message()))
 }
 
 /// How many differing fields each rule has explained, by rule id.

@@ -21,5 +21,6 @@ pub mod server;
 pub mod server_state;
 pub mod session;
 pub mod shrink;
+pub mod states;
 pub mod symbol;
 pub mod watch;

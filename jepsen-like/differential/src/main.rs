@@ -8,13 +8,13 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
-use differential::fetch;
 use differential::fields::Difference;
 use differential::generate::{Area, program};
 use differential::known_differences::{Hits, RULES};
 use differential::pair::{Pair, Setup};
 use differential::request::Request;
 use differential::shrink::shrink;
+use differential::states::{self, State};
 
 /// Sends the same generated requests to detcd and etcd, and compares the answers.
 #[derive(Parser, Debug)]
@@ -59,17 +59,28 @@ enum Command {
         #[arg(long, value_delimiter = ',')]
         keep: Vec<usize>,
     },
+    /// Compares answers and streams while something is wrong.
+    State {
+        state: State,
+        /// Random seed from which the requests are generated.
+        #[arg(long, default_value_t = 1)]
+        seed: u64,
+    },
     /// Lists the known differences.
     Rules,
 }
 
 #[derive(Args, Debug)]
 struct Servers {
-    /// The binary of etcd 3.5.1.
-    #[arg(long, global = true)]
-    etcd: Option<PathBuf>,
-    /// Folder to download etcd into, unless --etcd is given.
-    #[arg(long, global = true)]
+    /// The binary of etcd 3.7.
+    #[arg(
+        long,
+        global = true,
+        default_value = "jepsen-like/clients/target/releases/etcd-3.7.4/etcd"
+    )]
+    etcd: PathBuf,
+    /// Has no effect, because nothing is downloaded.
+    #[arg(long, global = true, hide = true)]
     cache: Option<PathBuf>,
     /// The binary of detcd.
     #[arg(long, global = true, default_value = "target/debug/detcd")]
@@ -81,11 +92,13 @@ struct Servers {
 
 impl Servers {
     fn setup(&self) -> Result<Setup, String> {
-        let etcd = match (&self.etcd, &self.cache) {
-            (Some(etcd), _) => etcd.clone(),
-            (None, Some(cache)) => fetch::etcd(cache).map_err(|error| error.to_string())?,
-            (None, None) => return Err("neither --etcd nor --cache is given".to_owned()),
-        };
+        let etcd = self.etcd.clone();
+        if !etcd.is_file() {
+            return Err(format!(
+                "{} is missing; run `.ci/build-release etcd-3.7.4`, or give --etcd",
+                etcd.display()
+            ));
+        }
         Ok(Setup { etcd, detcd: self.detcd.clone(), folder: self.folder.clone() })
     }
 }
@@ -113,6 +126,7 @@ async fn main() -> ExitCode {
         Command::Replay { seed, area, program: number, keep } => {
             replay(&setup, program(seed, number, area), &keep).await
         }
+        Command::State { state, seed } => compare_in(&setup, state, seed).await,
         Command::Rules => Ok(true),
     };
     match ended {
@@ -175,9 +189,20 @@ async fn run(
         }
     }
     println!("{sent} requests, {findings} programs with an unexplained difference");
-    for (id, count) in &hits {
-        println!("  rule {id}: {count} fields");
+    show_hits(&hits);
+    Ok(findings == 0)
+}
+
+async fn compare_in(setup: &Setup, state: State, seed: u64) -> io::Result<bool> {
+    let (mut hits, mut findings) = (Hits::new(), 0);
+    let answers = states::compare(setup, state, seed, &mut hits).await?;
+    for (question, differences) in answers.iter().filter(|(_, it)| !it.is_empty()) {
+        findings += 1;
+        println!("{question}");
+        show(differences);
     }
+    println!("{} answers, {findings} with an unexplained difference", answers.len());
+    show_hits(&hits);
     Ok(findings == 0)
 }
 
@@ -195,6 +220,12 @@ async fn replay(setup: &Setup, requests: Vec<Request>, keep: &[usize]) -> io::Re
         show(&finding.differences);
     }
     Ok(found.is_none())
+}
+
+fn show_hits(hits: &Hits) {
+    for (id, count) in hits {
+        println!("  rule {id}: {count} fields");
+    }
 }
 
 fn show(differences: &[Difference]) {

@@ -29,9 +29,9 @@ pub struct ServerState {
     /// The token for the current request.
     pub current_token: Option<String>,
     pub has_users: bool,
-    /// Whether authentication is enabled. Tokens are sent only while it is, because old etcd versions refuse unknown
-    /// tokens even with authentication disabled.
     pub auth_enabled: bool,
+    /// Whether requests carry the metadata `hasleader`.
+    pub requires_leader: bool,
 }
 
 impl ServerState {
@@ -39,18 +39,7 @@ impl ServerState {
     pub fn resolve_step(&self, step: &mut Step) {
         match step {
             Step::Create(create) => {
-                let symbol = Symbol::of(create.start_revision);
                 self.number(&mut create.start_revision);
-                let start = &mut create.start_revision;
-                match symbol {
-                    // Start after the compacted revision. etcd before 3.6 loses the deletion events of exactly that
-                    // revision, so the servers would differ.
-                    Some(Symbol::Current(_)) => *start = (*start).max(self.compacted + 1),
-                    // Avoids revisions below 1, because etcd versions differ in how they refuse
-                    // them.
-                    Some(_) => *start = (*start).max(1),
-                    None => {}
-                }
             }
             Step::Write(request) => self.resolve(request),
             Step::Cancel(_) => {}

@@ -174,7 +174,7 @@ async fn serving(server: &Server) -> io::Result<Client<Channel>> {
     served.map_err(|_| io::Error::other(format!("the server is not ready:\n{}", server.log())))
 }
 
-async fn client(address: &str) -> io::Result<Client<Channel>> {
+pub(crate) async fn client(address: &str) -> io::Result<Client<Channel>> {
     let channel = channel::connect(address).await?;
     let origin = format!("http://{address}").parse().map_err(io::Error::other)?;
     Ok(Client::new(channel, origin))

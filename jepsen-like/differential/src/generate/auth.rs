@@ -4,7 +4,7 @@ use detcd_api::authpb::{Permission, UserAddOptions};
 use detcd_api::etcdserverpb::*;
 
 use super::draw::Draw;
-use super::{about_keys, kv, watch};
+use super::{about_keys, kv, lease, watch};
 use crate::auth::{Call, Credentials, ROOT, ROOT_PASSWORDS};
 use crate::request::Request;
 
@@ -18,8 +18,6 @@ pub(super) fn program(draw: &mut Draw, length: usize) -> Vec<Request> {
     // Avoid ranges that end before they start, because etcd's permission check for them depends on the shape of an
     // internal tree.
     draw.forward = true;
-    // Generates no nested transactions, because etcd checks their permissions only since 3.6.11.
-    draw.depth_max = 0;
     let leases = [1, 2, 3].map(|id| Request::LeaseGrant(LeaseGrantRequest { ttl: 1000, id }));
     let setup = setup(draw).into_iter().map(Request::Auth);
     let mut requests: Vec<Request> = leases.into_iter().chain(setup).collect();
@@ -82,15 +80,8 @@ fn request(draw: &mut Draw) -> Request {
     }
 }
 
-/// Generates a key-value request other than a compaction. Permissions for compactions and lease requests cannot be
-/// compared: etcd 3.5.1 allows these requests for every user, and newer versions do not. detcd's own tests cover them.
 fn of_user(draw: &mut Draw) -> Request {
-    loop {
-        let request = about_keys(draw);
-        if !matches!(request, Request::Compact(_)) {
-            return request;
-        }
-    }
+    if draw.chance(15) { lease::lease(draw) } else { about_keys(draw) }
 }
 
 /// Adds credentials to `request`. They are root's in `percent` of 100 cases. The remaining requests mostly get an
@@ -120,11 +111,11 @@ fn anyone(draw: &mut Draw) -> String {
     draw.one(&[USERS[0], USERS[0], USERS[1], USERS[1], USERS[2], USERS[2], ROOT, ""]).to_owned()
 }
 
-fn authenticate(name: &str, password: &str) -> Call {
+pub(crate) fn authenticate(name: &str, password: &str) -> Call {
     Call::Authenticate(AuthenticateRequest { name: name.to_owned(), password: password.to_owned() })
 }
 
-fn add(name: &str, password: &str) -> Call {
+pub(crate) fn add(name: &str, password: &str) -> Call {
     let request = AuthUserAddRequest {
         name: name.to_owned(),
         password: password.to_owned(),
@@ -134,23 +125,16 @@ fn add(name: &str, password: &str) -> Call {
     Call::UserAdd(request)
 }
 
-fn give(user: &str, role: &str) -> Call {
+pub(crate) fn give(user: &str, role: &str) -> Call {
     Call::UserGrantRole(AuthUserGrantRoleRequest { user: user.to_owned(), role: role.to_owned() })
 }
 
-fn role_add(role: &str) -> Call {
+pub(crate) fn role_add(role: &str) -> Call {
     Call::RoleAdd(AuthRoleAddRequest { name: role.to_owned() })
 }
 
-/// Grants a permission on a valid range. Inverted ranges are avoided, because only older etcd
-/// versions accept them.
 fn grant(draw: &mut Draw, role: &str) -> Call {
-    let (key, range_end) = loop {
-        let (key, range_end) = kv::keys(draw);
-        if !key.is_empty() && (range_end.is_empty() || *range_end == [0] || key < range_end) {
-            break (key, range_end);
-        }
-    };
+    let (key, range_end) = kv::keys(draw);
     let perm_type = draw.one(&[0, 1, 2, 2]);
     let perm = Some(Permission { perm_type, key, range_end });
     Call::RoleGrantPermission(AuthRoleGrantPermissionRequest { name: role.to_owned(), perm })
@@ -169,12 +153,11 @@ fn login(draw: &mut Draw) -> Call {
 }
 
 fn look(draw: &mut Draw) -> Call {
-    // `AuthStatus` is not generated, because only newer etcd versions allow it for every user. The
-    // auth revision is compared at the end of the program instead.
-    match draw.below(4) {
+    match draw.below(5) {
         0 => Call::UserGet(AuthUserGetRequest { name: anyone(draw) }),
         1 => Call::UserList,
         2 => Call::RoleGet(AuthRoleGetRequest { role: role(draw) }),
+        3 => Call::Status,
         _ => Call::RoleList,
     }
 }

@@ -10,24 +10,14 @@ use crate::symbol::Symbol;
 pub(super) struct Draw {
     random: StdRng,
     keys: Vec<Bytes>,
-    /// The only alarm type that the generated requests raise. With two active types, old etcd versions enforce only the
-    /// one raised last.
-    pub(super) alarm: i32,
-    /// The maximum nesting depth of transactions.
-    pub(super) depth_max: usize,
     /// If true, no inverted ranges are generated: every range ends after its start.
     pub(super) forward: bool,
 }
 
-/// The default nesting depth of transactions.
-const DEPTH_MAX: usize = 3;
-
 impl Draw {
     pub(super) fn new(random: StdRng) -> Self {
-        let mut draw =
-            Self { random, keys: Vec::new(), alarm: 0, depth_max: DEPTH_MAX, forward: false };
+        let mut draw = Self { random, keys: Vec::new(), forward: false };
         draw.keys = key::pool(&mut draw);
-        draw.alarm = draw.one(&[1, 1, 2]);
         draw
     }
 

@@ -5,9 +5,6 @@ use detcd_api::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest,
 use super::draw::Draw;
 use crate::symbol::Symbol;
 
-/// Generates a range request with a valid sort order and target. Invalid values cannot be compared: older etcd versions
-/// accept any order, and an unknown target crashes etcd 3.5.1. detcd's own tests check that it refuses them like newer
-/// versions.
 pub(super) fn range(draw: &mut Draw) -> RangeRequest {
     let (key, range_end) = keys(draw);
     let mut request = RangeRequest::between(key, range_end);
@@ -18,8 +15,8 @@ pub(super) fn range(draw: &mut Draw) -> RangeRequest {
         request.revision = draw.revision();
     }
     if draw.chance(35) {
-        request.sort_order = draw.one(&[0, 1, 2, 1, 2]);
-        request.sort_target = draw.one(&[0, 1, 2, 3, 4]);
+        request.sort_order = draw.one(&[0, 1, 2, 1, 2, 0, 1, 2, 3]);
+        request.sort_target = draw.one(&[0, 1, 2, 3, 4, 1, 2, 3, 4, 5]);
     }
     request.serializable = draw.chance(30);
     request.keys_only = draw.chance(15);

@@ -1,6 +1,6 @@
 //! Generates programs (lists of requests) from a seed.
 
-mod auth;
+pub(crate) mod auth;
 mod draw;
 mod key;
 mod kv;
@@ -42,10 +42,6 @@ pub fn program(seed: u64, number: u64, area: Area) -> Vec<Request> {
             (0..WRITES_BEFORE_WATCH).map(|_| about_keys(&mut draw)).collect();
         requests.push(Request::Watch(watch::session(&mut draw)));
         return requests;
-    }
-    if area == Area::Maintenance {
-        // Generates no nested transactions, because etcd refuses their puts under a NOSPACE alarm only since 3.6.14.
-        draw.depth_max = 0;
     }
     if area == Area::Auth {
         return auth::program(&mut draw, PROGRAM_LENGTH);

@@ -5,13 +5,15 @@ use detcd_api::etcdserverpb::{Compare, PutRequest, RequestOp, TxnRequest};
 use super::draw::Draw;
 use super::kv;
 
+const DEPTH_MAX: usize = 3;
+
 /// The writes that a transaction may contain.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Writes {
     /// No writes. Read-only transactions take a separate code path in the server.
     ReadOnly,
     /// Puts, possibly with `ignore_value` or `ignore_lease`. No deletions, because mixing them with these flags in one
-    /// transaction can crash etcd 3.5.1.
+    /// transaction can crash etcd.
     Keep,
     Delete,
 }
@@ -19,14 +21,12 @@ enum Writes {
 /// Generates a transaction. One in 100 has about the maximum number of operations.
 pub(super) fn txn(draw: &mut Draw) -> TxnRequest {
     let writes = draw.one(&[Writes::ReadOnly, Writes::Keep, Writes::Delete, Writes::Delete]);
-    let depth = draw.depth_max;
-    if draw.chance(1) { large(draw) } else { nested(draw, depth, writes) }
+    if draw.chance(1) { large(draw) } else { nested(draw, DEPTH_MAX, writes) }
 }
 
 pub(super) fn writing(draw: &mut Draw) -> TxnRequest {
     let writes = draw.one(&[Writes::Keep, Writes::Delete]);
-    let depth = draw.depth_max;
-    nested(draw, depth, writes)
+    nested(draw, DEPTH_MAX, writes)
 }
 
 fn nested(draw: &mut Draw, depth: usize, writes: Writes) -> TxnRequest {

@@ -22,11 +22,7 @@ pub(super) fn session(draw: &mut Draw) -> Vec<Step> {
 }
 
 fn create(draw: &mut Draw) -> WatchCreateRequest {
-    let (key, mut range_end) = kv::keys(draw);
-    if draw.forward && *range_end == [0] {
-        // Avoids open-ended ranges, for which etcd before 3.6.14 checks only the permission on the first key.
-        range_end.clear();
-    }
+    let (key, range_end) = kv::keys(draw);
     let start_revision = match draw.below(10) {
         0..5 => 0,
         5..8 => Symbol::Current(1 - (draw.below(25) as i64)).number(),
