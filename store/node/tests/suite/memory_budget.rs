@@ -1,5 +1,7 @@
 //! Seeded mixes of clients together need many times the memory budget. All of them are served within it.
 
+#![expect(clippy::unwrap_used, reason = "a failed test panics")]
+
 use std::time::Duration;
 
 use bytes::Bytes;
