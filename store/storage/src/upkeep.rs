@@ -26,7 +26,6 @@ impl<R: Runtime> Storage<R> {
     /// Runs until the storage stops or fails.
     pub(super) async fn keep_up(&self) -> Result<(), Error> {
         let interval = self.options().flush_interval.clamp(INTERVAL_MIN, INTERVAL_MAX);
-        let chunk_bytes = self.options().sizes.chunk_bytes;
         let (mut scrub, mut scrub_at) = (None, R::Instant::now() + interval * FIRST_SCRUB);
         let mut free_at = None;
         loop {
@@ -49,13 +48,7 @@ impl<R: Runtime> Storage<R> {
                 free_at = Some(R::Instant::now() + interval);
             }
             if scrub_at <= R::Instant::now() {
-                let random = R::random_u64();
-                let stepping = self.work_repairing(move |shared| {
-                    let database = shared.database()?;
-                    let scrub = scrub.unwrap_or_else(|| Scrub::begin(&database, random));
-                    scrub.step(&database, &shared.meter, chunk_bytes)
-                });
-                scrub = stepping.await?;
+                scrub = self.scrub_step(scrub).await?;
                 let pause = match scrub {
                     Some(_) => interval / SCRUB_STEPS_PER_INTERVAL,
                     None => interval * BETWEEN_SCRUBS,
@@ -68,6 +61,26 @@ impl<R: Runtime> Storage<R> {
                 () = R::sleep_until(free_at.map_or(scrub_at, |at| at.min(scrub_at))) => {}
             }
         }
+    }
+
+    /// Writes the root anew from memory, and scrubs all segments without pauses. For files that are known to be damaged.
+    pub async fn mend(&self) -> Result<(), Error> {
+        self.change(|database| database.rewrite_root(database.status()?.format)).await?;
+        let mut scrub = self.scrub_step(None).await?;
+        while scrub.is_some() {
+            scrub = self.scrub_step(scrub).await?;
+        }
+        self.defragment().await
+    }
+
+    async fn scrub_step(&self, scrub: Option<Scrub>) -> Result<Option<Scrub>, Error> {
+        let (random, chunk_bytes) = (R::random_u64(), self.options().sizes.chunk_bytes);
+        let stepping = self.work_repairing(move |shared| {
+            let database = shared.database()?;
+            let scrub = scrub.unwrap_or_else(|| Scrub::begin(&database, random));
+            scrub.step(&database, &shared.meter, chunk_bytes)
+        });
+        stepping.await
     }
 
     fn has_garbage(&self) -> Result<bool, Error> {
