@@ -1,6 +1,7 @@
 //! Converts between a member's data and etcd's files: snapshots, restores and takeovers.
 
 pub mod export;
+pub mod lost_log;
 pub mod restore;
 pub mod snapshot_file;
 pub mod takeover;

@@ -10,7 +10,7 @@ mod reload;
 
 pub use detcd_auth as auth;
 pub use detcd_config::{self as config, version};
-pub use detcd_data_dir::{export, restore, takeover};
+pub use detcd_data_dir::{export, lost_log, restore, takeover};
 pub use detcd_etcd_format as etcd_format;
 pub use detcd_lease as lease;
 pub use detcd_membership::{bootstrap, reconfigure};

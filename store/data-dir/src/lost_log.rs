@@ -1,0 +1,37 @@
+//! Gives a member a new log when its database has all acknowledged writes.
+
+use std::io;
+use std::sync::Arc;
+
+use detcd_raft::{RaftVote, codec};
+use detcd_runtime::{Disk, Runtime};
+use detcd_wal as wal;
+use openraft::vote::leader_id_std::LeaderId;
+use prost::Message as _;
+
+/// Sets the log aside, and begins one after the database's last entry. The member must be alone in its cluster, because
+/// it forgets its votes.
+pub async fn replace<R: Runtime>(
+    disk: Arc<dyn Disk>,
+    owner: wal::Identity,
+    last_applied: wal::Position,
+) -> io::Result<()> {
+    let old = disk.clone();
+    R::blocking(move || {
+        for name in old.list()?.iter().filter(|name| wal::is_segment(name)) {
+            old.rename(name, &format!("{name}.cut-{}", last_applied.index))?;
+        }
+        old.sync_dir()
+    })
+    .await?;
+    let writing = async {
+        let (log, _) = wal::Log::<R>::open(disk, owner, wal::Options::default()).await?;
+        let leader_id = LeaderId { term: last_applied.term, voted_for: owner.member_id };
+        let vote = codec::vote_to_peer(&RaftVote { leader_id, committed: false });
+        log.save_vote(vote.encode_to_vec().into()).await?;
+        log.install(last_applied).await?;
+        log.stop().await;
+        Ok::<_, wal::Error>(())
+    };
+    writing.await.map_err(io::Error::other)
+}
