@@ -41,7 +41,8 @@ pub(crate) fn in_segments(data: &Path, mark: &[u8]) -> io::Result<Vec<Spot>> {
 
 /// Draws a synced byte of a stopped member's log.
 pub(crate) fn in_log(data: &Path, dice: &mut Dice) -> io::Result<Spot> {
-    let newest = files(data, "wal-", ".log")?.into_iter().max();
+    let is_segment = |path: &PathBuf| path.extension().is_none_or(|it| it == "log");
+    let newest = files(data, "wal-0", "")?.into_iter().filter(is_segment).max();
     let (file, bytes) = open(&newest.ok_or_else(|| io::Error::other("the member has no log"))?)?;
     Ok(Spot { file, offset: *dice.pick(&synced_offsets(&bytes)) as u64 })
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use detcd_node::config::Config;
-use detcd_node::runtime::tokio::{DirectoryDisk, SplitDisk, TokioRuntime};
+use detcd_node::runtime::tokio::{LockedFolders, MemberFolders, ReadOnlyDirectory, TokioRuntime};
 use detcd_node::runtime::{Disk, Runtime as _};
 use detcd_node::{repair, storage, wal};
 use tokio::time::Instant;
@@ -46,9 +46,28 @@ impl DataDir {
         self.path.join("member")
     }
 
+    pub(crate) fn folders(&self) -> io::Result<MemberFolders> {
+        MemberFolders::find(&self.member(), self.wal.as_deref())
+    }
+
+    /// Completes the marks of a directory that has data. To supervisors, any other directory must look unused.
+    pub(crate) async fn mark(&self, folders: &LockedFolders) {
+        let (place, folders) = (self.clone(), folders.clone());
+        let marking = TokioRuntime::blocking(move || {
+            if !from_etcd::has_own_data(&*folders.disk())? {
+                return Ok(());
+            }
+            folders.all().for_each(|folder| folder.mark());
+            place.folders()?.record_log_place()
+        });
+        if let Err(error) = marking.await {
+            tracing::warn!(%error, "cannot record --wal-dir in the data directory");
+        }
+    }
+
     /// Opens and locks the member's folders. Waits if another process holds the lock, because a StatefulSet may start
     /// the new pod before the old one has exited.
-    pub(crate) async fn lock(&self) -> Result<Arc<dyn Disk>, String> {
+    pub(crate) async fn lock(&self) -> Result<LockedFolders, String> {
         warn_if_accessible(&self.path);
         warn_if_accessible(&self.member());
         self.when_free(|| self.clone().try_open()).await.map_err(|error| self.cannot_use(&error))
@@ -61,12 +80,13 @@ impl DataDir {
         disk: &Arc<dyn Disk>,
         config: &Config,
     ) -> Result<(), String> {
-        if self.member().join(undo::MARKER).exists() {
+        let folders = self.folders().map_err(|error| self.cannot_use(&error))?;
+        if folders.database.join(undo::MARKER).exists() {
             let problem = io::Error::other("`detcd takeover undo` was interrupted; run it again");
             return Err(self.cannot_use(&problem));
         }
         from_etcd::take_over(self, disk, config).await?;
-        self.check_log(&**disk).map_err(|error| self.cannot_use(&error))
+        self.check_log(&**disk, &folders).map_err(|error| self.cannot_use(&error))
     }
 
     fn cannot_use(&self, error: &io::Error) -> String {
@@ -108,32 +128,25 @@ impl DataDir {
 
     /// Opens the folders on a thread for blocking work, so that a signal ends the process even if the file system
     /// hangs.
-    async fn try_open(self) -> io::Result<Arc<dyn Disk>> {
-        TokioRuntime::blocking(move || {
-            let data = DirectoryDisk::open(&self.member())?.with_etcd_marks();
-            Ok(match &self.wal {
-                None => Arc::new(data) as Arc<dyn Disk>,
-                Some(wal) => Arc::new(SplitDisk { data, log: DirectoryDisk::open(wal)? }),
-            })
-        })
-        .await
+    async fn try_open(self) -> io::Result<LockedFolders> {
+        TokioRuntime::blocking(move || self.folders()?.lock()).await
     }
 
     /// Fails if there is a database but no write-ahead log, or if the log is in the wrong
     /// directory. The member would otherwise start as a new member.
-    fn check_log(&self, disk: &dyn Disk) -> io::Result<()> {
+    fn check_log(&self, disk: &dyn Disk, folders: &MemberFolders) -> io::Result<()> {
         let names = disk.list()?;
         let has_log = names.iter().any(|name| wal::is_segment(name));
         let has_database = names.iter().any(|name| name == storage::STATE_FILE);
         let is_rejoining = names.iter().any(|name| repair::Marker::parse(name).is_some());
-        let member = self.member();
+        let usual = MemberFolders::find(&folders.member, None).map_or(self.member(), |it| it.log);
         let if_lost =
             "if the log is lost and a quorum of other members runs, move the data directory away";
         let problem = match &self.wal {
-            Some(wal) if has_log_files(&member) => format!(
+            Some(wal) if folders.has_outside_log() && has_log_files(&usual) => format!(
                 "the log lies in {}, not in {}: start without --wal-dir, or first move the files \
-                 wal-*.log there",
-                member.display(),
+                 wal-* there",
+                usual.display(),
                 wal.display()
             ),
             _ if has_log || !has_database || is_rejoining => return Ok(()),
@@ -149,8 +162,8 @@ impl DataDir {
 }
 
 fn has_log_files(directory: &Path) -> bool {
-    let Ok(entries) = fs::read_dir(directory) else { return false };
-    entries.flatten().any(|entry| wal::is_segment(&entry.file_name().to_string_lossy()))
+    let names = ReadOnlyDirectory::new(directory).list().unwrap_or_default();
+    names.iter().any(|name| wal::is_segment(name))
 }
 
 /// Warns if the directory does not have the mode [`PRIVATE`], as etcd does. The mode is the user's choice, so it is not

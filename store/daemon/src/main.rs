@@ -9,6 +9,7 @@ mod audit;
 mod backup;
 mod client_gate;
 mod data_dir;
+mod guard;
 mod live;
 mod log_file;
 mod log_format;
@@ -44,6 +45,7 @@ use detcd_node::version;
 use self::audit::AuditLog;
 use self::client_gate::ClientGate;
 use self::data_dir::DataDir;
+use self::guard::{Guard, GuardedDisk};
 use self::logging::Log;
 use self::no_fsync::Unsynced;
 use self::reload::Reloads;
@@ -54,6 +56,8 @@ use self::signals::{EndSignal, STOP_LIMIT};
 /// instead of returning it to the operating system.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+type Running = (daemon::Member, Guard, Option<AuditLog>);
 
 /// Why the process ends without an error.
 enum Reason {
@@ -170,7 +174,7 @@ async fn run(settings: Settings, log: Log, mut signal: EndSignal) -> Result<Reas
         signal = signal.received() => return Ok(Reason::Signal(signal)),
         started = start(settings.clone(), gate.clone()) => started?,
     };
-    let Some((node, audit)) = node else { return Ok(Reason::Removed) };
+    let Some((node, mut guard, audit)) = node else { return Ok(Reason::Removed) };
     if settings.serves_profiles {
         node.answers().add_pages(profiles::pages());
         tracing::info!(path = "/debug/pprof", "pprof is enabled");
@@ -184,38 +188,53 @@ async fn run(settings: Settings, log: Log, mut signal: EndSignal) -> Result<Reas
         signal = signal.received() => {
             tracing::info!(signal = signals::name(signal), "received signal; shutting down");
             systemd::notify(systemd::STOPPING);
-            Reason::Signal(signal)
+            Ok(Reason::Signal(signal))
         }
         never = reloads.serve(&node, &settings) => never,
+        loss = guard.until_loss() => Err(loss.to_string()),
         ending = node.ended() => match ending {
             Ending::Failed(reason) if node.wants_repair().await => {
                 tracing::error!(reason, "restarting to repair the member");
-                Reason::Repair
+                Ok(Reason::Repair)
             }
-            Ending::Failed(reason) => return Err(format!("the member cannot go on: {reason}")),
+            Ending::Failed(reason) => Err(reason),
             Ending::Removed => {
                 tracing::warn!(
                     "the member has been permanently removed from the cluster; its data directory \
                      must be removed"
                 );
-                Reason::Removed
+                Ok(Reason::Removed)
             }
         },
     };
-    if tokio::time::timeout(STOP_LIMIT, daemon::stop(node)).await.is_err() {
+    let stopped = stop((node, guard, audit), reason).await;
+    stopped.map_err(|problem| format!("the member cannot go on: {problem}"))
+}
+
+async fn stop(
+    (node, mut guard, audit): Running,
+    reason: Result<Reason, String>,
+) -> Result<Reason, String> {
+    let loss = tokio::time::timeout(STOP_LIMIT, guard.last_look()).await.unwrap_or_default();
+    if reason.is_err() && loss.is_none() {
+        return reason;
+    }
+    let has_stopped = tokio::time::timeout(STOP_LIMIT, daemon::stop(node)).await.is_ok();
+    if !has_stopped {
         tracing::warn!("stopping took too long; the next start replays the log");
     }
     if let Some(audit) = audit {
         audit.close().await;
     }
-    Ok(reason)
+    match loss {
+        None => reason,
+        Some(loss) if !has_stopped => Err(loss.to_string()),
+        Some(loss) => guard.recover(&loss).await.map(|()| reason.unwrap_or(Reason::Repair)),
+    }
 }
 
 /// Starts the member; `None` if the cluster has removed it.
-async fn start(
-    settings: Settings,
-    gate: ClientGate,
-) -> Result<Option<(daemon::Member, Option<AuditLog>)>, String> {
+async fn start(settings: Settings, gate: ClientGate) -> Result<Option<Running>, String> {
     let place = DataDir::of(&settings);
     let Settings {
         mut config, data_dir, certificate_years, tracing, skips_fsync, srv, audit, ..
@@ -230,7 +249,8 @@ async fn start(
     for warning in preflight::check_credentials(&config, has_peers).await? {
         tracing::warn!("{warning}");
     }
-    let disk = place.lock().await?;
+    let folders = place.lock().await?;
+    let disk = folders.disk();
     self_signed::provide(&mut config, data_dir.as_ref(), certificate_years)?;
     if let Some(audit) = &audit {
         audit.check_file()?;
@@ -243,6 +263,9 @@ async fn start(
     if let Some(srv) = srv {
         srv.discover(&mut config, &disk).await?;
     }
+    place.mark(&folders).await;
+    let guarded = GuardedDisk::new(folders.clone(), place.path.clone());
+    let disk: Arc<dyn Disk> = Arc::new(guarded.clone());
     let disk: Arc<dyn Disk> = if skips_fsync { Arc::new(Unsynced(disk)) } else { disk };
     let observer: Arc<dyn Observer> = match tracing {
         Some(tracing) => Arc::new(tracing.start()),
@@ -259,7 +282,11 @@ async fn start(
     let environment = Environment { network: Arc::new(gate), disk, observer };
     startup::log_settings(&config, &data_dir, has_data);
     match daemon::start_with_index(config, environment, index).await {
-        Ok(node) => Ok(Some((node, audit))),
+        Ok(node) => {
+            let guard = Guard::new(guarded, &node);
+            place.mark(&folders).await;
+            Ok(Some((node, guard, audit)))
+        }
         Err(error) if error.is_removal() => {
             tracing::warn!("{error}; its data directory must be removed");
             Ok(None)

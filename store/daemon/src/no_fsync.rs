@@ -29,6 +29,14 @@ impl Disk for Unsynced<dyn Disk> {
         Ok(())
     }
 
+    fn has_log_suffix(&self) -> bool {
+        self.0.has_log_suffix()
+    }
+
+    fn set_log_suffix(&self, keeps_suffix: bool) -> io::Result<()> {
+        self.0.set_log_suffix(keeps_suffix)
+    }
+
     fn read_outside(&self, path: &str) -> io::Result<Vec<u8>> {
         self.0.read_outside(path)
     }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::io;
 
 use detcd_replica::evidence;
-use detcd_runtime::Disk;
+use detcd_runtime::{Disk, stored_name};
 use detcd_storage as storage;
 use detcd_wal as wal;
 
@@ -66,7 +66,7 @@ pub(crate) fn clear(disk: &dyn Disk, ids: (u64, u64)) -> io::Result<()> {
         } else if is_data(name) {
             let file = format!("{name}{suffix}{number}");
             disk.rename(name, &file)?;
-            tracing::info!(file, "set a file aside");
+            tracing::info!(file = stored_name(&file), "set a file aside");
         }
     }
     disk.sync_dir()?;
@@ -87,7 +87,7 @@ pub(crate) fn trim(disk: &dyn Disk, bytes_max: u64) -> io::Result<()> {
         bytes += disk.open(&name, false)?.len()?;
         if bytes > bytes_max || *newest.get_or_insert(number) - number >= REPAIRS_MAX {
             disk.remove(&name)?;
-            tracing::info!(file = name, "removed a file that was set aside");
+            tracing::info!(file = stored_name(&name), "removed a file that was set aside");
         }
     }
     disk.sync_dir()

@@ -78,6 +78,14 @@ impl Disk for Reclaiming<dyn Disk> {
         self.inner.sync_dir()
     }
 
+    fn has_log_suffix(&self) -> bool {
+        self.inner.has_log_suffix()
+    }
+
+    fn set_log_suffix(&self, keeps_suffix: bool) -> io::Result<()> {
+        self.inner.set_log_suffix(keeps_suffix)
+    }
+
     fn read_outside(&self, path: &str) -> io::Result<Vec<u8>> {
         self.inner.read_outside(path)
     }

@@ -6,7 +6,6 @@ use detcd_machine::{Command, MemberAttributes, Requester};
 use detcd_membership::reconfigure::{Change, ChangeError, Refusal};
 use detcd_raft::is_voter;
 use detcd_runtime::Runtime;
-use detcd_storage::Format;
 use futures_util::FutureExt;
 use openraft_rt::WatchReceiver;
 
@@ -162,7 +161,7 @@ impl<R: Runtime> Replica<R> {
             sender_removed,
             version: version::ETCD_COMPATIBLE_VERSION.to_owned(),
             term,
-            data_format: Format::Segments as u32,
+            data_format: crate::versions::NEWEST_FORMAT,
             snapshot_base: base.into_iter().flat_map(|base| base.to_bytes()).collect(),
         }
     }

@@ -1,12 +1,13 @@
 //! Updates the cluster version and the data format, and handles downgrades.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use detcd_api::peer;
 use detcd_config::version;
 use detcd_machine::{ClusterCommand, Command, Rejection, Requester, Version};
 use detcd_membership::bootstrap;
-use detcd_runtime::Runtime;
+use detcd_runtime::{Disk, Runtime};
 use detcd_storage::Format;
 use detcd_tls::Dialer;
 
@@ -14,6 +15,8 @@ use crate::{RangeError, Replica};
 
 /// Interval between checks of the cluster version.
 const INTERVAL: Duration = Duration::from_secs(4);
+/// Format 3 has the database of format 2, and no suffix in the names of the log's files.
+pub(crate) const NEWEST_FORMAT: u32 = 3;
 
 impl<R: Runtime> Replica<R> {
     /// The cluster version known to this member.
@@ -91,25 +94,53 @@ impl<R: Runtime> Replica<R> {
     /// Ends data format 1 when all members know format 2. Until then, an earlier release can open the directory.
     async fn raise_format(&self, dialer: &Dialer) -> Result<(), String> {
         let storage = self.inner.state.storage();
-        let members = self.members();
-        if storage.format() != Format::Redb || members.is_empty() {
+        if storage.format() != Format::Redb || self.members().is_empty() {
             return Ok(());
         }
+        self.confirm_format(Format::Segments as u32, dialer).await?;
+        storage.set_format(Format::Segments).await.map_err(|error| error.to_string())?;
+        tracing::info!("raised the data format to 2");
+        Ok(())
+    }
+
+    /// Ends data format 2 when all members know format 3.
+    pub async fn drop_log_suffix(&self, disk: Arc<dyn Disk>, dialer: &Dialer) {
+        while self.inner.state.storage().format() == Format::Redb || self.members().is_empty() {
+            R::sleep(self.heartbeat()).await;
+        }
+        let mut obstacle = None;
+        loop {
+            let disk = disk.clone();
+            let raising = async {
+                self.confirm_format(NEWEST_FORMAT, dialer).await?;
+                R::blocking(move || disk.set_log_suffix(false)).await.map_err(|it| it.to_string())
+            };
+            let Err(reason) = raising.await else { break };
+            if obstacle.replace(reason.clone()).as_ref() != Some(&reason) {
+                tracing::warn!(reason, "the data format stays 2");
+            }
+            R::sleep(INTERVAL).await;
+        }
+        tracing::info!("raised the data format to 3");
+    }
+
+    /// Fails while the operator may want to go back to a release without `format`.
+    async fn confirm_format(&self, format: u32, dialer: &Dialer) -> Result<(), String> {
+        let members = self.members();
         if self.downgrade_target().is_some() {
             return Err("a downgrade is in progress".into());
         }
         // A member that lags may not know all members yet.
         let is_known = |other: &peer::MemberDescription| members.iter().any(|it| it.id == other.id);
         let is_ready = |reply: peer::DescribeReply| {
-            reply.data_format >= Format::Segments as u32 && reply.members.iter().all(is_known)
+            reply.data_format >= format && reply.members.iter().all(is_known)
         };
         for urls in self.other_peer_urls() {
             if !self.ask(dialer, &urls).await.is_some_and(is_ready) {
-                return Err(format!("the member at {} has not confirmed format 2", urls.join(",")));
+                let urls = urls.join(",");
+                return Err(format!("the member at {urls} has not confirmed format {format}"));
             }
         }
-        storage.set_format(Format::Segments).await.map_err(|error| error.to_string())?;
-        tracing::info!("raised the data format to 2");
         Ok(())
     }
 

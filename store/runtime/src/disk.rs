@@ -7,6 +7,36 @@ use std::sync::Arc;
 /// The names of all write-ahead log files start with this prefix, so a [`Disk`] can store them separately.
 pub const WAL_PREFIX: &str = "wal-";
 
+pub(crate) const SEGMENT_SUFFIX: &str = ".log";
+
+/// Splits a name after the two numbers of a log segment.
+pub(crate) fn split_segment_name(name: &str) -> Option<(&str, &str)> {
+    let (stem, rest) = name.split_at(name.find('.').unwrap_or(name.len()));
+    let (sequence, index) = stem.strip_prefix(WAL_PREFIX)?.split_once('-')?;
+    let is_number = |it: &str| it.len() == 16 && it.bytes().all(|byte| byte.is_ascii_hexdigit());
+    (is_number(sequence) && is_number(index)).then_some((stem, rest))
+}
+
+/// The name that an operator sees in a directory of data format 3, where no file has the suffix `.log`.
+pub fn stored_name(name: &str) -> String {
+    match split_segment_name(name) {
+        Some((stem, rest)) => [stem, rest.strip_prefix(SEGMENT_SUFFIX).unwrap_or(rest)].concat(),
+        None => name.to_owned(),
+    }
+}
+
+/// Gives `to` the content of `from`, without a sync.
+pub fn copy_file(from: &dyn File, to: &dyn File) -> io::Result<()> {
+    const CHUNK_BYTES: usize = 1 << 20;
+    let (len, mut buffer) = (from.len()?, vec![0; CHUNK_BYTES]);
+    for offset in (0..len).step_by(CHUNK_BYTES) {
+        let chunk = &mut buffer[..(len - offset).min(CHUNK_BYTES as u64) as usize];
+        from.read_at(offset, chunk)?;
+        to.write_at(offset, chunk)?;
+    }
+    to.set_len(len)
+}
+
 /// A flat directory of files.
 ///
 /// Fault model: creations, renames and removals survive a crash only after [`Disk::sync_dir`] has returned; before
@@ -28,6 +58,15 @@ pub trait Disk: Send + Sync + Debug + 'static {
     /// data directory.
     fn read_outside(&self, path: &str) -> io::Result<Vec<u8>> {
         let _ = path;
+        Err(io::ErrorKind::Unsupported.into())
+    }
+    /// Whether other programs see the log's files as `*.log`, as in data formats 1 and 2.
+    fn has_log_suffix(&self) -> bool {
+        false
+    }
+    /// Durably changes [`Self::has_log_suffix`]. Open files and the names in all other calls are not affected.
+    fn set_log_suffix(&self, keeps_suffix: bool) -> io::Result<()> {
+        let _ = keeps_suffix;
         Err(io::ErrorKind::Unsupported.into())
     }
 }

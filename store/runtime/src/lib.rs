@@ -18,7 +18,7 @@ use std::time::Duration;
 use openraft_rt::AsyncRuntime;
 
 pub use self::disk::WAL_PREFIX;
-pub use self::disk::{Disk, File};
+pub use self::disk::{Disk, File, copy_file, stored_name};
 pub use self::network::{ByteStream, Connection, Listener, Network, UNIX_PREFIX};
 pub use self::process::Process;
 

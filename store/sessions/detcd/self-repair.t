@@ -29,14 +29,14 @@ Each member loses another value. The members repair each other while they serve.
 
 A member with a damaged log waits for a quorum, and changes nothing until then.
 
-  $ stop m2 m3 && damage value-1 m3.etcd/member/wal-*.log && ls m3.etcd/member >before
+  $ stop m2 m3 && damage value-1 m3.etcd/member/wal-* && ls m3.etcd/member >before
   $ member 3 && eventually grep -q 'needs a quorum of the other members; start the other members' m3.log
   $ ls m3.etcd/member | diff - before
   $ { etcdctl --endpoints "$(url 1)" doctor || true; } | grep -c Self-repair
   1
   $ member 2 && healthy && at 3 get key-1 --print-value-only | cmp - value-1
   $ grep -l 'damaged!' m3.etcd/member/wal-*
-  m3.etcd/member/wal-*.log.damaged-1 (glob)
+  m3.etcd/member/wal-*.damaged-1 (glob)
 
 The others have compacted a damaged value. The member restarts by itself, and copies the whole state.
 

@@ -29,6 +29,9 @@ Moving back to etcd needs a snapshot, so the writer must stop first.
   $ stop m1 m2 m3
   $ timeout 60 "$real/etcd" --data-dir m1.etcd 2>refusal.log
   [1]
+  $ mkdir unpacked && tar c m1.etcd 2>/dev/null | tar x -C unpacked
+  $ timeout 60 "$real/etcd" --data-dir unpacked/m1.etcd 2>refusal.log
+  [1]
   $ rm -r m?.etcd
   $ for n in 1 2 3; do as_member $n "$real/etcdutl" snapshot restore backup.db >restore.log 2>&1 || cat restore.log; done
   $ SERVER=$real/etcd cluster && nothing_is_lost

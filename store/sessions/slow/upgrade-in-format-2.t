@@ -7,18 +7,24 @@ Its cluster is upgraded under load, one member at a time. Both versions lead, se
   $ loses_disk() { crash m$1 && rm -r m$1.etcd && comes_back $1; }
   $ SERVER=$old cluster $short_log && start_load
   $ stop m1 && comes_back 1
+
+While one member is old, an upgraded member can go back as it is.
+
+  $ crash m1 && SERVER=$old comes_back 1
+  $ stop m1 && comes_back 1
   $ leads 2 && loses_disk 1
   $ leads 1 && SERVER=$old loses_disk 2
   $ stop m2 && comes_back 2
   $ leads 2 && SERVER=$old loses_disk 3
 
-A member can go back, also after a repair has raised its generation, and after all members were new.
+With a conversion, a member can go back, also after a repair has raised its generation, and after all members were new.
 
+  $ goes_back() { etcdutl migrate --data-dir m$1.etcd --data-format 2 2>/dev/null && SERVER=$old comes_back $1; }
   $ leads 1 && loses_disk 2
-  $ crash m2 && SERVER=$old comes_back 2 && leads 2
+  $ crash m2 && goes_back 2 && leads 2
   $ for n in 2 3; do stop m$n && comes_back $n; done
   $ leads 3 && loses_disk 1
-  $ for n in 1 2 3; do stop m$n && SERVER=$old comes_back $n && leads $n; done
+  $ for n in 1 2 3; do stop m$n && goes_back $n && leads $n; done
   $ loses_disk 1
   $ for n in 2 3; do stop m$n && comes_back $n && leads $n; done
 

@@ -21,7 +21,7 @@ While one member is old, the others can go back as they are, even after a crash.
   >   for n in 1 3; do stop m$n && comes_back $n; done
   >   for n in 1 2 3; do eventually has_format_2 $n; done
   >   for n in 1 2 3; do
-  >     stop m$n
+  >     stop m$n && etcdutl migrate --data-dir m$n.etcd --data-format 2 2>/dev/null
   >     as_member $n $old --listen-peer-urls $(url $n 2380) --listen-client-urls $(url $n) --advertise-client-urls $(url $n) 2>&1 | grep -o 'not a database of detcd' | uniq
   >     etcdutl migrate --data-dir m$n.etcd --data-format 1 && SERVER=$old comes_back $n
   >   done

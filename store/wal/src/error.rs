@@ -2,29 +2,33 @@
 
 use std::io;
 
+use detcd_runtime::stored_name;
+
 use super::{Identity, Position};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("cannot {operation} write-ahead log file {file}: {source}")]
+    #[error("cannot {operation} write-ahead log file {}: {source}", stored_name(.file))]
     Io { operation: &'static str, file: String, source: io::Error },
     /// Synced data is missing or damaged.
-    #[error("write-ahead log segment {segment} is corrupt at offset {offset}: {damage}")]
+    #[error("write-ahead log segment {} is corrupt at offset {offset}: {damage}", stored_name(.segment))]
     Corrupt { segment: String, offset: u64, damage: Damage },
     #[error(
-        "write-ahead log segment {segment} belongs to member {:x} of cluster {:x}, \
+        "write-ahead log segment {} belongs to member {:x} of cluster {:x}, \
          not to member {:x} of cluster {:x}",
-        found.member_id, found.cluster_id, expected.member_id, expected.cluster_id
+        stored_name(.segment), found.member_id, found.cluster_id, expected.member_id, expected.cluster_id
     )]
     Identity { segment: String, found: Identity, expected: Identity },
     #[error(
-        "write-ahead log segment {segment} has format version {found}, \
-         this program knows {supported}"
+        "write-ahead log segment {} has format version {found}, \
+         this program knows {supported}",
+        stored_name(.segment)
     )]
     Version { segment: String, found: u32, supported: u32 },
     /// The checksum of a frame is valid, but the kind of the frame is unknown.
     #[error(
-        "write-ahead log segment {segment} has a frame of unknown kind {kind} at offset {offset}"
+        "write-ahead log segment {} has a frame of unknown kind {kind} at offset {offset}",
+        stored_name(.segment)
     )]
     Kind { segment: String, offset: u64, kind: u32 },
     #[error("write-ahead log segment with sequence {sequence:x} is missing")]

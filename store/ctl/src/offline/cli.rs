@@ -69,8 +69,8 @@ pub struct Migrate {
     /// The version, such as 3.6; at least 3.5
     #[arg(long, default_value = "")]
     pub target_version: String,
-    /// Convert the files to this data format of detcd; 1 lets an earlier release open them
-    #[arg(long, value_parser = clap::value_parser!(u8).range(1..=2), conflicts_with = "target_version")]
+    /// Convert the files to this data format of detcd; 1 or 2 lets an earlier release open them
+    #[arg(long, value_parser = clap::value_parser!(u8).range(1..=3), conflicts_with = "target_version")]
     pub data_format: Option<u8>,
 }
 

@@ -1,11 +1,11 @@
 //! The `defrag` command: frees unused space in the files of a stopped member.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
-use detcd_runtime::tokio::TokioRuntime;
+use detcd_runtime::tokio::{MemberFolders, TokioRuntime};
 use detcd_runtime::{Disk, Runtime as _};
 use detcd_storage::{self as storage, STATE_FILE, Storage};
 use detcd_wal as wal;
@@ -27,21 +27,22 @@ pub(super) async fn defrag(data_dir: &str, wal_dir: &str, limit: Duration) -> Re
     let failed = |reason: String| {
         Failure::error(format!("Failed to defragment etcd data[{data_dir}] ({reason})"))
     };
-    let folder = folder(data_dir).map_err(failed)?;
+    let folders = with_database(data_dir, wal_dir).map_err(failed)?;
     if !wal_dir.is_empty() && !Path::new(wal_dir).is_dir() {
         return Err(failed(format!("--wal-dir {wal_dir} is not a directory")));
     }
-    let disk = lock(&folder, wal_dir, limit).await.map_err(failed)?;
-    defragment(disk, &folder).await.map_err(failed)
+    let disk = lock(&folders, limit).await.map_err(failed)?;
+    defragment(disk, &folders.database).await.map_err(failed)
 }
 
-/// The member's folder, if it contains a database of detcd.
-pub(super) fn folder(data_dir: &str) -> Result<PathBuf, String> {
-    let folder = Path::new(data_dir).join(MEMBER);
-    let database = folder.join(STATE_FILE);
+/// The member's folders, if they contain a database of detcd.
+pub(super) fn with_database(data_dir: &str, wal_dir: &str) -> Result<MemberFolders, String> {
+    let member = Path::new(data_dir).join(MEMBER);
+    let folders = folders::find(&member, wal_dir).map_err(|error| error.to_string())?;
+    let database = folders.database.join(STATE_FILE);
     match fs::metadata(&database) {
-        Ok(_) => Ok(folder),
-        Err(_) if folder.join("snap/db").exists() => {
+        Ok(_) => Ok(folders),
+        Err(_) if member.join("snap/db").is_file() => {
             Err("this is a data directory of etcd; use etcdutl".to_owned())
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -53,15 +54,14 @@ pub(super) fn folder(data_dir: &str) -> Result<PathBuf, String> {
 
 /// Locks the folder, waiting up to `limit` for a running member to release it. A zero `limit` waits forever.
 pub(super) async fn lock(
-    folder: &Path,
-    wal_dir: &str,
+    folders: &MemberFolders,
     limit: Duration,
 ) -> Result<Arc<dyn Disk>, String> {
     let (begin, mut told) = (Moment::now(), false);
     loop {
-        let (path, wal_dir) = (folder.to_owned(), wal_dir.to_owned());
-        match TokioRuntime::blocking(move || folders::open(&path, &wal_dir)).await {
-            Ok(disk) => return Ok(disk),
+        let wanted = folders.clone();
+        match TokioRuntime::blocking(move || wanted.lock()).await {
+            Ok(locked) => return Ok(locked.disk()),
             Err(error) if error.kind() != io::ErrorKind::WouldBlock => {
                 return Err(error.to_string());
             }
@@ -70,7 +70,7 @@ pub(super) async fn lock(
             }
             Err(_) if !told => {
                 told = true;
-                notice!("waiting: a member uses the data directory {}", folder.display());
+                notice!("waiting: a member uses the data directory {}", folders.member.display());
             }
             Err(_) => {}
         }

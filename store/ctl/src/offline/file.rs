@@ -4,6 +4,7 @@
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
+use std::os::unix::fs::FileTypeExt as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock, PoisonError};
 
@@ -47,6 +48,11 @@ impl SnapshotPath {
         let failed = |error: io::Error| match error.kind() {
             io::ErrorKind::NotFound => {
                 Failure::error(format!("stat {path}: no such file or directory"))
+            }
+            _ if std::fs::metadata(path).is_ok_and(|it| it.file_type().is_socket()) => {
+                Failure::error(format!(
+                    "{path} has no data: save a snapshot, or restore the whole data directory"
+                ))
             }
             _ => Failure::error(format!("{path}: {error}")),
         };

@@ -1,20 +1,27 @@
-//! Opens the folders of a member.
+//! Finds the folders of a member.
 
-use std::io;
 use std::path::Path;
-use std::sync::Arc;
+use std::{fs, io};
 
-use detcd_runtime::Disk;
-use detcd_runtime::tokio::{DirectoryDisk, SplitDisk};
+use detcd_runtime::tokio::{LOCK_FILE, MemberFolders};
 
-/// Creates and locks the folders. `wal_dir` is empty if the write-ahead log is in `member`.
-pub(super) fn open(member: &Path, wal_dir: &str) -> io::Result<Arc<dyn Disk>> {
-    let data = DirectoryDisk::open(member)?.with_etcd_marks();
-    if wal_dir.is_empty() || Path::new(wal_dir).canonicalize().ok() == Some(member.canonicalize()?)
-    {
-        return Ok(Arc::new(data));
+/// How the name of a folder begins to which a member has copied its removed files.
+pub const RESCUED_PREFIX: &str = "detcd-rescued-";
+
+/// `wal_dir` is empty without that flag.
+pub(super) fn find(member: &Path, wal_dir: &str) -> io::Result<MemberFolders> {
+    MemberFolders::find(member, (!wal_dir.is_empty()).then_some(wal_dir.as_ref()))
+}
+
+/// Whether a restore may use the directory. It may have empty disks in the places of a member's folders.
+pub(super) fn is_free(directory: &Path) -> bool {
+    let is_harmless = |entry: fs::DirEntry| match &*entry.file_name().to_string_lossy() {
+        "member" | "snap" | "wal" => is_free(&entry.path()),
+        "lost+found" | LOCK_FILE => true,
+        name => name.starts_with(RESCUED_PREFIX),
+    };
+    match fs::read_dir(directory) {
+        Ok(mut entries) => entries.all(|entry| entry.is_ok_and(is_harmless)),
+        Err(error) => error.kind() == io::ErrorKind::NotFound,
     }
-    let log = DirectoryDisk::open(wal_dir.as_ref())
-        .map_err(|error| io::Error::new(error.kind(), format!("--wal-dir {wal_dir}: {error}")))?;
-    Ok(Arc::new(SplitDisk { data, log }))
 }

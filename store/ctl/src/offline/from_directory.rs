@@ -11,8 +11,10 @@ use std::sync::Arc;
 use detcd_config::Config;
 use detcd_data_dir::export::export;
 use detcd_data_dir::takeover::{self, Folders};
-use detcd_runtime::tokio::{DirectoryDisk, LOCK_FILE, ReadOnlyDirectory, TokioRuntime};
-use detcd_runtime::{Disk, Runtime as _};
+use detcd_runtime::tokio::{
+    DirectoryDisk, LOCK_FILE, MemberFolders, ReadOnlyDirectory, TokioRuntime,
+};
+use detcd_runtime::{Disk, Runtime as _, copy_file};
 use detcd_storage::{self as storage, MANIFEST_MAGIC, STATE_FILE};
 use detcd_wal as wal;
 use tokio::runtime::Handle;
@@ -24,7 +26,7 @@ use crate::failure::{Failure, Result};
 const ETCD_DATABASE: &str = "snap/db";
 const SNAPSHOT: &str = "snapshot";
 const NO_LOG: &str = "the write-ahead log is missing, and with it perhaps the last writes; give a data \
-    directory whose folder member has the files wal-*.log, or restore the database alone with \
+    directory whose folder member has the files wal-*, or restore the database alone with \
     --skip-hash-check";
 
 /// Whether `source` is a directory, or a copy of detcd's database.
@@ -63,21 +65,18 @@ async fn write(
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
     let disk: Arc<dyn Disk> = Arc::new(DirectoryDisk::open(scratch)?);
     let member = Some(source.join(MEMBER)).filter(|it| it.is_dir()).unwrap_or(source.to_owned());
+    let own = MemberFolders::find(&member, None)?;
     if source.is_file() {
-        copy(source, &scratch.join(STATE_FILE))?;
+        // Unlike `fs::copy`, this does not keep the mode of a read-only backup.
+        io::copy(&mut File::open(source)?, &mut File::create(scratch.join(STATE_FILE))?)?;
         if starts_with(source, MANIFEST_MAGIC) {
             let folder = std::path::absolute(source)?.with_file_name("");
-            let names = ReadOnlyDirectory::new(&folder).list()?;
-            for name in names.iter().filter(|name| *name != STATE_FILE && storage::owns(name)) {
-                copy(&folder.join(name), &scratch.join(name))?;
-            }
+            copy(&folder, &*disk, |name| name != STATE_FILE && storage::owns(name))?;
         }
-    } else if member.join(STATE_FILE).is_file() {
-        let _lock = lock(&member.join(LOCK_FILE))?;
-        let names = ReadOnlyDirectory::new(&member).list()?;
-        for name in names.iter().filter(|name| storage::owns(name) || wal::is_segment(name)) {
-            copy(&member.join(name), &scratch.join(name))?;
-        }
+    } else if own.database.join(STATE_FILE).is_file() {
+        let _lock = lock(&own.database.join(LOCK_FILE))?;
+        copy(&own.database, &*disk, storage::owns)?;
+        copy(&own.log, &*disk, wal::is_segment)?;
     } else if member.join(ETCD_DATABASE).is_file() {
         let _lock = lock(&member.join(ETCD_DATABASE))?;
         let folder = |name| Arc::new(ReadOnlyDirectory::new(&member.join(name)));
@@ -95,9 +94,12 @@ async fn write(
     Ok(export::<TokioRuntime>(disk, target).await?)
 }
 
-/// Unlike `fs::copy`, this does not keep the mode of a read-only backup.
-fn copy(from: &Path, to: &Path) -> io::Result<()> {
-    io::copy(&mut File::open(from)?, &mut File::create(to)?).map(drop)
+fn copy(folder: &Path, to: &dyn Disk, is_wanted: fn(&str) -> bool) -> io::Result<()> {
+    let from = ReadOnlyDirectory::new(folder);
+    for name in from.list()?.iter().filter(|name| is_wanted(name)) {
+        copy_file(&*from.open(name, false)?, &*to.open(name, true)?)?;
+    }
+    Ok(())
 }
 
 /// Keeps the member from starting. A copy of its directory may lack the lock file.

@@ -24,6 +24,8 @@ use self::print::{Hash, Style};
 use crate::completion;
 use crate::failure::{Failure, Result};
 
+pub use self::folders::RESCUED_PREFIX;
+
 /// Runs a command and returns the text for stdout.
 pub async fn run(cli: &Cli) -> Result<Vec<u8>> {
     // A large database has thousands of files.

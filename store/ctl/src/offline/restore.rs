@@ -42,19 +42,24 @@ pub(super) async fn restore(flags: &Restore) -> Result<()> {
     let file = is_snapshot.then(|| open_file(path, flags)).transpose()?;
 
     let member = Path::new(&data_dir).join(MEMBER);
-    let wal_dir = if flags.wal_dir.is_empty() { &member } else { Path::new(&flags.wal_dir) };
+    let cannot_make = |error| Failure::error(format!("cannot make {data_dir}: {error}"));
+    let own = folders::find(&member, &flags.wal_dir).map_err(cannot_make)?;
+    let (database, wal_dir) = (&own.database, &own.log);
     let places = format!(
         "{{\"path\": {path:?}, \"wal-dir\": {wal_dir:?}, \"data-dir\": {data_dir:?}, \"snap-dir\": \
-         {member:?}}}"
+         {database:?}}}"
     );
     notice!("restoring snapshot\t{places}");
     let rollback = Rollback::before_creating(&[&member, wal_dir]);
-    let disk = folders::open(&member, &flags.wal_dir).map_err(|error| {
+    let disk = own.lock().map(|locked| locked.disk()).map_err(|error| {
         // If only `--wal-dir` failed, this restore has already created the member's folder.
-        if let Some(disk) = folders::open(&member, "").ok().filter(|disk| is_empty(&**disk)) {
-            rollback.run(&*disk, &[&member]);
+        if let Ok(inner) = folders::find(&member, "")
+            && let Ok(locked) = inner.lock()
+            && is_empty(&*locked.disk())
+        {
+            rollback.run(&*locked.disk(), &inner);
         }
-        Failure::error(format!("cannot make {data_dir}: {error}"))
+        cannot_make(error)
     })?;
     // The first check held no lock, and a rollback must never remove the files of another process.
     if !is_empty(&*disk) {
@@ -66,7 +71,7 @@ pub(super) async fn restore(flags: &Restore) -> Result<()> {
             None => {
                 from_directory::snapshot(
                     path.as_ref(),
-                    &member.join(SCRATCH),
+                    &database.join(SCRATCH),
                     flags.skip_hash_check,
                 )
                 .await?
@@ -75,9 +80,9 @@ pub(super) async fn restore(flags: &Restore) -> Result<()> {
         file.begin("restoring the keys");
         let restored = fill(&disk, &cluster, &file, flags).await;
         file.end();
-        restored
+        restored.and_then(|()| own.record_log_place().map_err(cannot_make))
     };
-    restoring.await.inspect_err(|_| rollback.run(&*disk, &[&member, wal_dir]))?;
+    restoring.await.inspect_err(|_| rollback.run(&*disk, &own))?;
     for (id, member) in &cluster.members {
         notice!(
             "added member\t{{\"cluster-id\": \"{:x}\", \"local-member-id\": \"{:x}\", \
@@ -166,11 +171,7 @@ async fn cluster(flags: &Restore) -> Result<InitialCluster> {
 }
 
 fn check_free(flag: &str, directory: &str) -> Result<()> {
-    let is_free = match std::fs::read_dir(directory) {
-        Ok(mut entries) => entries.next().is_none(),
-        Err(error) => error.kind() == std::io::ErrorKind::NotFound,
-    };
-    if !is_free {
+    if !folders::is_free(directory.as_ref()) {
         let text = format!("{flag} {directory:?} not empty or could not be read");
         return Err(Failure::error(text));
     }

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use detcd_runtime::Disk;
-use detcd_runtime::tokio::{LOCK_FILE, remove_etcd_marks};
+use detcd_runtime::tokio::{MemberFolders, remove_etcd_marks};
 
 pub(super) struct Rollback {
     /// The folders and their parents that did not exist, children first.
@@ -21,15 +21,12 @@ impl Rollback {
 
     /// Empties the folders that `disk` has `locked`, and removes the created folders. Errors are ignored, because the
     /// caller reports the error that made it give up.
-    #[expect(clippy::disallowed_methods, reason = "`Disk` does not list its lock")]
-    pub(super) fn run(&self, disk: &dyn Disk, locked: &[&Path]) {
+    pub(super) fn run(&self, disk: &dyn Disk, locked: &MemberFolders) {
         for name in disk.list().unwrap_or_default() {
             let _ = disk.remove(&name);
         }
-        for folder in locked {
-            let _ = remove_etcd_marks(folder);
-            let _ = fs::remove_file(folder.join(LOCK_FILE));
-        }
+        locked.abandon();
+        let _ = remove_etcd_marks(&locked.member);
         // `remove_dir` spares a parent in which another process has created something meanwhile.
         for folder in &self.missing {
             let _ = fs::remove_dir(folder);

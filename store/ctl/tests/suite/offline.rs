@@ -77,7 +77,7 @@ async fn the_directory_of_a_crashed_member_is_restored_with_the_writes_in_its_lo
     let (_folder, [source, copy, to, to_from_file]) =
         paths(["source", "copy", "from-directory", "from-file"]);
     restore(SNAPSHOT, &source, &[]).await.unwrap();
-    assert!(source.join("member/snap").is_file() && source.join("member/wal").is_dir());
+    assert!(source.join("member/snap/db").exists() && source.join("member/wal").is_dir());
     let database = std::fs::read(source.join("member/state.redb")).unwrap();
     let member = start(&source).await;
     member::output(&member.client_addresses()[0], &["put", "last", "write"]).await.unwrap();

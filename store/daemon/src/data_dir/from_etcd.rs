@@ -1,8 +1,6 @@
 //! Takes over the data directory of an etcd member.
-//!
-//! Afterwards, etcd's files are in `member/etcd`.
 
-use std::fs::{self, File, TryLockError};
+use std::fs::{File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,13 +8,16 @@ use std::time::SystemTime;
 
 use detcd_node::config::Config;
 use detcd_node::repair::Marker;
-use detcd_node::runtime::tokio::{ReadOnlyDirectory, TokioRuntime, write_etcd_marks};
+use detcd_node::runtime::tokio::{
+    LOCK_FILE, MemberFolders, ReadOnlyDirectory, TokioRuntime, is_own_disk,
+};
 use detcd_node::runtime::{Disk, Runtime as _};
 use detcd_node::takeover::{self, Checked, Folders, TakeoverError};
 use detcd_node::{storage, wal};
+use rustix::fs::Access;
 
 use super::DataDir;
-use super::etcd_folders::{OLD, SNAP, WAL, set_aside};
+use super::etcd_folders::{OLD, SNAP, WAL, set_aside, used};
 use crate::preflight;
 
 const DATABASE: &str = "snap/db";
@@ -30,21 +31,21 @@ pub(super) async fn take_over(
     config: &Config,
 ) -> Result<(), String> {
     let member = place.member();
+    let own = place.folders().map_err(cannot(&member))?.database;
     let is_staged = takeover::is_staged(&**disk).map_err(cannot(&member))?;
     let has_own = has_own_data(&**disk).map_err(cannot(&member))?;
     let has_database =
-        [storage::STATE_FILE, &takeover::staged_state()].iter().any(|it| member.join(it).exists());
+        [storage::STATE_FILE, &takeover::staged_state()].iter().any(|it| own.join(it).exists());
     if is_staged && !has_database {
         let problem = "the files of an interrupted takeover are gone; run `detcd takeover undo`, and start again";
         return Err(cannot(&member)(io::Error::other(problem)));
     }
     if is_staged || has_own {
-        refuse_outdated(&member)?;
+        refuse_outdated(&member, &own)?;
     }
     if !is_staged && has_own {
-        let marking = member.clone();
-        let marked = TokioRuntime::blocking(move || mark(&marking)).await;
-        return marked.map_err(|error| place.cannot_use(&error));
+        let cleared = TokioRuntime::blocking(move || set_unused_aside(&member)).await;
+        return cleared.map_err(|error| place.cannot_use(&error));
     }
     if !is_staged && !stage(place, disk, config).await? {
         return Ok(());
@@ -52,27 +53,48 @@ pub(super) async fn take_over(
     let (disk, moving) = (disk.clone(), member.clone());
     let finished = TokioRuntime::blocking(move || {
         takeover::publish(&*disk)?;
-        set_aside(&moving, &moving.join(OLD))?;
+        set_aside(&moving, OLD)?;
         takeover::conclude(&*disk)
     });
     finished.await.map_err(cannot(&member))
 }
 
-fn has_own_data(disk: &dyn Disk) -> io::Result<bool> {
+pub(super) fn has_own_data(disk: &dyn Disk) -> io::Result<bool> {
     Ok(disk.list()?.iter().any(|name| {
         wal::is_segment(name) || name == storage::STATE_FILE || Marker::parse(name).is_some()
     }))
 }
 
-/// Marks a directory of an earlier release, in which etcd may have been started by mistake.
-fn mark(member: &Path) -> io::Result<()> {
-    if !member.join(SNAP).is_dir() {
-        return write_etcd_marks(member);
+/// etcd may have been started by mistake in a directory of an earlier release.
+fn set_unused_aside(member: &Path) -> io::Result<()> {
+    if !member.join(DATABASE).is_file() {
+        return Ok(());
     }
-    let mut folders = (1..).map(|number| member.join(format!("{OLD}-unused-{number}")));
-    let unused = folders.find(|folder| !folder.exists()).expect("the numbers do not end");
-    tracing::warn!(to = %unused.display(), "moving files of etcd that lie beside detcd's data");
-    set_aside(member, &unused)
+    let mut names = (1..).map(|number| format!("{OLD}-unused-{number}"));
+    let name = names.find(|name| used(member, name).is_none()).expect("the numbers do not end");
+    tracing::warn!(to = name, "moving files of etcd that lie beside detcd's data");
+    set_aside(member, &name)
+}
+
+/// Fails if the takeover could not create its files, or could not move etcd's.
+fn check_access(own: &MemberFolders) -> io::Result<()> {
+    let database = own.member.join(DATABASE);
+    if is_own_disk(&database) {
+        return Err(io::Error::other(format!(
+            "{} is a link or a mount point; link or mount its folder instead",
+            database.display()
+        )));
+    }
+    let folders =
+        [own.member.clone(), own.member.join(SNAP), own.member.join(WAL), own.log.clone()];
+    let locks = [&own.database, &own.log].map(|folder| folder.join(LOCK_FILE));
+    for path in folders.iter().chain(&locks).filter(|path| path.symlink_metadata().is_ok()) {
+        rustix::fs::access(path, Access::READ_OK | Access::WRITE_OK).map_err(|error| {
+            let path = path.display();
+            io::Error::other(format!("{path}: {error}; make it writable for the member's user"))
+        })?;
+    }
+    Ok(())
 }
 
 impl DataDir {
@@ -94,7 +116,8 @@ impl DataDir {
 
     /// The copy of a live takeover is closed before etcd ends, but a start refuses a database that is older than etcd's.
     pub(crate) fn touch_copy(&self) -> Result<(), String> {
-        let copy = self.member().join(takeover::staged_state());
+        let folders = self.folders().map_err(|error| self.cannot_use(&error))?;
+        let copy = folders.database.join(takeover::staged_state());
         match File::open(&copy).and_then(|it| it.set_modified(SystemTime::now())) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 Err(format!("{}: {error}", copy.display()))
@@ -116,15 +139,17 @@ impl DataDir {
     ) -> Result<Checked, String> {
         let (member, folders) = (self.member(), self.etcd_folders());
         let refuse = |problem: &str| Err(cannot(&member)(io::Error::other(problem)));
-        if has_own_data(&ReadOnlyDirectory::new(&member)).map_err(cannot(&member))? {
+        let own = self.folders().map_err(cannot(&member))?;
+        if has_own_data(&ReadOnlyDirectory::new(&own.database)).map_err(cannot(&member))? {
             return refuse("it already has data of detcd");
         }
         if !takeover::has_data(&folders).map_err(cannot(&member))? {
             return refuse("it has no data of etcd; check --data-dir");
         }
-        if member.join(OLD).exists() {
-            return refuse(&format!("move the folder {} away first", member.join(OLD).display()));
+        if let Some(old) = used(&member, OLD) {
+            return refuse(&format!("move the folder {} away first", old.display()));
         }
+        check_access(&own).map_err(cannot(&member))?;
         let lease_ttl_min = config.lease_ttl_min();
         let checking = TokioRuntime::blocking(move || {
             let check = || takeover::check::<TokioRuntime>(&folders, lease_ttl_min, with_keys);
@@ -161,7 +186,8 @@ async fn stage(place: &DataDir, disk: &Arc<dyn Disk>, config: &Config) -> Result
         revision = taken.revision,
         applied_index = taken.applied,
         later_entries = taken.entries,
-        "took over the data of an etcd member; its files are in member/etcd"
+        "took over the data of an etcd member; its files are in {}",
+        if is_own_disk(&member.join(SNAP)) { "member/snap/etcd" } else { "member/etcd" }
     );
     Ok(true)
 }
@@ -170,7 +196,7 @@ async fn stage(place: &DataDir, disk: &Arc<dyn Disk>, config: &Config) -> Result
 async fn lock(database: PathBuf) -> io::Result<Option<File>> {
     TokioRuntime::blocking(move || {
         let file = match File::open(&database) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Err(_) if !database.is_file() => return Ok(None),
             file => file?,
         };
         file.try_lock_shared().map_err(|error| match error {
@@ -197,14 +223,15 @@ fn explain(error: &TakeoverError, member: &Path) -> String {
 
 /// Fails if etcd's database was modified more recently than detcd's. This happens if an operator
 /// tried detcd and then went back to etcd.
-fn refuse_outdated(member: &Path) -> Result<(), String> {
-    let changed =
-        |name: &str| fs::metadata(member.join(name)).and_then(|metadata| metadata.modified()).ok();
-    let own = changed(storage::STATE_FILE).max(changed(&takeover::staged_state()));
-    match (own, changed(DATABASE)) {
+fn refuse_outdated(member: &Path, own: &Path) -> Result<(), String> {
+    // Some tools copy the socket as an empty file.
+    let changed = |path: PathBuf| path.metadata().ok().filter(|it| it.len() > 0)?.modified().ok();
+    let own =
+        changed(own.join(storage::STATE_FILE)).max(changed(own.join(takeover::staged_state())));
+    match (own, changed(member.join(DATABASE))) {
         (Some(own), Some(etcd)) if etcd > own => Err(format!(
             "{} contains data of detcd and newer data of etcd: to take over etcd's data, move the files \
-             state*, wal-*.log* and takeover away; to keep detcd's data, move the folder snap away",
+             state*, wal-* and takeover away; to keep detcd's data, move the file snap/db away",
             member.display()
         )),
         _ => Ok(()),
@@ -213,6 +240,7 @@ fn refuse_outdated(member: &Path) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::time::Duration;
 
     use super::*;
@@ -225,7 +253,7 @@ mod tests {
     }
 
     fn write(path: &Path, minutes_ago: u64) {
-        fs::write(path, "").unwrap();
+        fs::write(path, "data").unwrap();
         let time = SystemTime::now() - Duration::from_secs(60 * minutes_ago);
         File::options().write(true).open(path).unwrap().set_modified(time).unwrap();
     }
@@ -234,29 +262,31 @@ mod tests {
     fn newer_data_of_etcd_is_not_ignored() {
         let member = member("newer-etcd");
         write(&member.join(DATABASE), 5);
-        refuse_outdated(&member).unwrap();
+        refuse_outdated(&member, &member).unwrap();
         for own in [storage::STATE_FILE, &takeover::staged_state()] {
             write(&member.join(own), 9);
-            let problem = refuse_outdated(&member).unwrap_err();
+            let problem = refuse_outdated(&member, &member).unwrap_err();
             assert!(problem.contains("newer data of etcd"), "{problem}");
             write(&member.join(own), 1);
-            refuse_outdated(&member).unwrap();
+            refuse_outdated(&member, &member).unwrap();
             fs::remove_file(member.join(own)).unwrap();
         }
         fs::remove_dir_all(member).unwrap();
     }
 
     #[test]
-    fn only_etcds_log_leaves_the_wal_folder() {
+    fn only_etcds_files_leave_its_folders() {
         let member = member("own-log");
         let log = "wal/0000000000000000-0000000000000000.wal";
-        for name in ["wal/wal-1.log", log] {
+        for name in ["wal/wal-1.log", log, "snap/state.redb", DATABASE] {
             write(&member.join(name), 0);
         }
         for _repeated_after_a_crash in 0..2 {
-            set_aside(&member, &member.join(OLD)).unwrap();
+            set_aside(&member, OLD).unwrap();
             assert!(member.join("wal/wal-1.log").exists() && member.join(OLD).join(log).exists());
-            assert!(member.join("etcd/snap").is_dir() && member.join(SNAP).is_file());
+            assert!(
+                member.join("etcd/snap/db").exists() && member.join("snap/state.redb").exists()
+            );
         }
         fs::remove_dir_all(member).unwrap();
     }

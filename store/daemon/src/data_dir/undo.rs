@@ -1,12 +1,12 @@
 //! Gives a data directory back to etcd after a takeover.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
 use detcd_node::runtime::Disk;
-use detcd_node::runtime::tokio::{LOCK_FILE, ReadOnlyDirectory, TokioRuntime, remove_etcd_marks};
+use detcd_node::runtime::tokio::{ReadOnlyDirectory, TokioRuntime};
 use detcd_node::takeover::{self, Folders};
 use detcd_node::wal;
 
@@ -24,20 +24,22 @@ impl DataDir {
     }
 
     async fn undo(&self, member: &Path) -> io::Result<()> {
-        let is_begun = member.join(MARKER).exists();
-        let is_interrupted = takeover::is_staged(&ReadOnlyDirectory::new(member))?;
-        if !is_begun && !is_interrupted && !member.join(OLD).join(SNAP).is_dir() {
+        let own = self.folders()?;
+        let is_begun = own.database.join(MARKER).exists();
+        let is_interrupted = takeover::is_staged(&ReadOnlyDirectory::new(&own.database))?;
+        if !is_begun && !is_interrupted && etcd_folders::with_old_database(member).is_none() {
             return Err(io::Error::other(format!("etcd's files are not in its folder {OLD}")));
         }
-        let disk = self.clone().try_open().await.map_err(|error| match error.kind() {
+        let locked = self.clone().try_open().await.map_err(|error| match error.kind() {
             io::ErrorKind::WouldBlock => io::Error::other("detcd is running; stop it first"),
             _ => error,
         })?;
+        let disk = locked.disk();
         // No member has run on the files of an interrupted takeover.
         if !is_begun && !is_interrupted {
             self.refuse_changes(disk.clone(), member).await?;
         }
-        File::create(member.join(MARKER))?;
+        File::create(own.database.join(MARKER))?;
         disk.sync_dir()?;
         if is_interrupted {
             takeover::conclude(&*disk)?;
@@ -47,22 +49,18 @@ impl DataDir {
             disk.remove(name)?;
         }
         disk.sync_dir()?;
-        etcd_folders::bring_back_log(member)?;
-        remove_etcd_marks(member)?;
-        etcd_folders::bring_back_database(member)?;
+        etcd_folders::bring_back(member)?;
         disk.remove(MARKER)?;
-        for folder in self.wal.as_deref().into_iter().chain([member]) {
-            fs::remove_file(folder.join(LOCK_FILE))?;
-        }
+        own.abandon();
         disk.sync_dir()
     }
 
     async fn refuse_changes(&self, disk: Arc<dyn Disk>, member: &Path) -> io::Result<()> {
         let old = member.join(OLD);
-        let candidates = [old.join(WAL), member.join(WAL)].into_iter().chain(self.wal.clone());
-        let wal = etcd_folders::with_log(candidates).unwrap_or(old.join(WAL));
+        let wal = etcd_folders::with_old_log(member, self.wal.clone()).unwrap_or(old.join(WAL));
+        let snap = etcd_folders::with_old_database(member).unwrap_or(old.join(SNAP));
         let folders = Folders {
-            snap: Arc::new(ReadOnlyDirectory::new(&old.join(SNAP))),
+            snap: Arc::new(ReadOnlyDirectory::new(&snap)),
             wal: Arc::new(ReadOnlyDirectory::new(&wal)),
         };
         if takeover::has_changes::<TokioRuntime>(disk, folders).await.map_err(io::Error::other)? {

@@ -42,7 +42,8 @@ pub(super) fn check_space(place: &DataDir) -> Result<(), String> {
     let database = place.etcd_database();
     let failed = |error: std::io::Error| format!("cannot measure {}: {error}", database.display());
     let needed = 2 * fs::metadata(&database).map_err(failed)?.len() + SPARE_BYTES;
-    let disk = rustix::fs::statvfs(place.member()).map_err(|error| failed(error.into()))?;
+    let disk = rustix::fs::statvfs(place.folders().map_err(failed)?.database)
+        .map_err(|error| failed(error.into()))?;
     match disk.f_bavail.saturating_mul(disk.f_frsize) {
         free if free >= needed => Ok(()),
         free => Err(format!(

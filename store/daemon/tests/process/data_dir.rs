@@ -89,9 +89,11 @@ async fn opens(files: &[(&str, &[u8])]) {
     }
 }
 
-/// Whether supervisors find `wal`, and etcd cannot create its folder `snap`.
-fn is_marked(folder: &Path) -> bool {
-    folder.join("wal").is_dir() && folder.join("snap").is_file()
+/// Whether supervisors find what they look for, and neither etcd nor a backup job can use it.
+pub(super) fn is_marked(folder: &Path) -> bool {
+    let database = folder.join("snap/db");
+    let is_special = database.exists() && fs::File::open(database).is_err();
+    is_special && folder.join("wal").is_dir() && folder.join("snap/.touch").is_dir()
 }
 
 #[tokio::test]
@@ -104,7 +106,7 @@ async fn new_and_existing_directories_are_marked_as_used() {
         member.stop().await;
         assert!(is_marked(&folder));
         // Earlier releases made no marks.
-        fs::remove_file(folder.join("snap")).unwrap();
+        fs::remove_dir_all(folder.join("snap")).unwrap();
         fs::remove_dir_all(folder.join("wal")).unwrap();
         if etcd_ran_by_mistake {
             write(&folder.join("snap"), "db", DATABASE);
@@ -142,7 +144,7 @@ async fn f3_the_wal_is_in_wal_dir_and_a_wrong_wal_dir_prevents_startup() {
     member.stop().await;
     let has_log = |directory: &Path| {
         let mut entries = fs::read_dir(directory).unwrap();
-        entries.any(|entry| entry.unwrap().file_name().to_string_lossy().ends_with(".log"))
+        entries.any(|entry| entry.unwrap().file_name().to_string_lossy().starts_with("wal-"))
     };
     let folder = member.data_dir.join("member");
     assert!(has_log(&wal_dir) && !has_log(&folder));
@@ -166,7 +168,7 @@ async fn f3_the_wal_is_in_wal_dir_and_a_wrong_wal_dir_prevents_startup() {
         fs::rename(entry.path(), folder.join(entry.file_name())).unwrap();
     }
     let said = refused(&member, 1).await;
-    assert!(said.contains("first move the files wal-*.log there"), "{said}");
+    assert!(said.contains("first move the files wal-* there"), "{said}");
     member.flags.clear();
     member.start();
     assert!(connected(&member).await.get("k", 0).await.unwrap().is_some());

@@ -26,6 +26,7 @@ mod metrics_reference;
 mod monitoring;
 #[path = "../../../srv/tests/name_server/mod.rs"]
 mod name_server;
+mod neighbours;
 #[expect(dead_code, unreachable_pub, reason = "shared with the tests of the member")]
 #[path = "../../../tls/src/tests/pki.rs"]
 mod pki;

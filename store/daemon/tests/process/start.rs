@@ -27,7 +27,7 @@ fn files(member: &Member) -> BTreeMap<PathBuf, Vec<u8>> {
 }
 
 fn segments(member: &Member) -> Vec<PathBuf> {
-    let is_segment = |path: &PathBuf| path.extension().is_some_and(|extension| extension == "log");
+    let is_segment = |path: &PathBuf| name_of(path).starts_with("wal-0");
     files(member).into_keys().filter(is_segment).collect()
 }
 

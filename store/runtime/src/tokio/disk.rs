@@ -2,12 +2,14 @@
 
 use std::fs;
 use std::io::{self, Read as _};
-use std::os::unix::fs::{DirBuilderExt, FileExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt as _};
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::time::SystemTime;
 
 use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags};
 
+use super::{etcd_marks, log_names};
 use crate::{Disk, File};
 
 /// A process that uses the directory holds a lock on this file.
@@ -15,7 +17,7 @@ pub const LOCK_FILE: &str = "lock";
 
 /// Modes of new directories and files. Only the owner can read the data. The umask can restrict access further.
 pub(super) const DIRECTORY_MODE: u32 = 0o700;
-const FILE_MODE: Mode = Mode::RUSR.union(Mode::WUSR);
+pub(super) const FILE_MODE: Mode = Mode::RUSR.union(Mode::WUSR);
 
 /// Maximum size of a file that `read_outside` accepts. The largest such files are certificate revocation lists.
 const OUTSIDE_BYTES_MAX: u64 = 64 << 20;
@@ -27,7 +29,11 @@ const OUTSIDE_BYTES_MAX: u64 = 64 << 20;
 pub struct DirectoryDisk {
     directory: fs::File,
     lock: Arc<Lock>,
-    is_marked: bool,
+    marks: Mutex<Marks>,
+    /// The folder for the marks, if it is not `directory`.
+    member: Option<fs::File>,
+    /// Calls hold the lock while they use a stored name.
+    has_log_suffix: RwLock<bool>,
     /// A failed sync may have lost the names that other threads have created, so their syncs must fail too.
     has_failed_sync: Mutex<bool>,
 }
@@ -35,7 +41,29 @@ pub struct DirectoryDisk {
 /// The locked file that keeps other processes out. The operating system releases the lock when the process ends, even
 /// after a crash.
 #[derive(Debug)]
-struct Lock(fs::File);
+struct Lock(Mutex<fs::File>);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Marks {
+    Unwanted,
+    Due,
+    Written,
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn take_lock(directory: &fs::File) -> io::Result<fs::File> {
+    let lock = open_file(directory, LOCK_FILE, true)?;
+    lock.try_lock().map_err(|error| match error {
+        fs::TryLockError::WouldBlock => {
+            io::Error::new(io::ErrorKind::WouldBlock, "it is in use by another process")
+        }
+        fs::TryLockError::Error(error) => error,
+    })?;
+    Ok(lock)
+}
 
 pub(super) fn open_file(directory: &fs::File, name: &str, create: bool) -> io::Result<fs::File> {
     let mut flags = OFlags::RDWR | OFlags::CLOEXEC;
@@ -80,17 +108,14 @@ impl DirectoryDisk {
             fs::File::open(parent.unwrap_or(Path::new(".")))?.sync_all()?;
         }
         let directory = fs::File::open(path)?;
-        let lock = open_file(&directory, LOCK_FILE, true)?;
-        lock.try_lock().map_err(|error| match error {
-            fs::TryLockError::WouldBlock => {
-                io::Error::new(io::ErrorKind::WouldBlock, "it is in use by another process")
-            }
-            fs::TryLockError::Error(error) => error,
-        })?;
+        let lock = Arc::new(Lock(take_lock(&directory)?.into()));
+        log_names::reject_second_log(&directory)?;
         Ok(Self {
+            has_log_suffix: log_names::any_has_suffix(&directory)?.into(),
             directory,
-            lock: Arc::new(Lock(lock)),
-            is_marked: false,
+            lock,
+            marks: Marks::Unwanted.into(),
+            member: None,
             has_failed_sync: false.into(),
         })
     }
@@ -98,7 +123,81 @@ impl DirectoryDisk {
     /// Makes the directory get its [marks](super::write_etcd_marks) before its first file.
     #[must_use]
     pub fn with_etcd_marks(self) -> Self {
-        Self { is_marked: true, ..self }
+        Self { marks: Marks::Due.into(), ..self }
+    }
+
+    pub(super) fn with_etcd_marks_in(self, member: fs::File) -> Self {
+        Self { member: Some(member), ..self.with_etcd_marks() }
+    }
+
+    /// Writes the missing marks, if the directory is to have any. A member can serve without them, and some file
+    /// systems have no sockets, so a failure is only logged.
+    pub fn mark(&self) {
+        if *locked(&self.marks) == Marks::Unwanted {
+            return;
+        }
+        *locked(&self.marks) = match etcd_marks::write_in(self.member()) {
+            Ok(()) if etcd_marks::are_in(self.member()) => Marks::Written,
+            Ok(()) => Marks::Due,
+            Err(error) => {
+                tracing::warn!(
+                    %error,
+                    "cannot create member/snap/db or member/wal, so a supervisor of etcd may take \
+                     the directory for unused; check its permissions and free space"
+                );
+                Marks::Unwanted
+            }
+        };
+    }
+
+    fn member(&self) -> &fs::File {
+        self.member.as_ref().unwrap_or(&self.directory)
+    }
+
+    /// Whether the lock and the marks are still in their places.
+    pub fn is_intact(&self) -> bool {
+        let is_marked = *locked(&self.marks) == Marks::Written;
+        self.has_lock() && (!is_marked || etcd_marks::are_in(self.member()))
+    }
+
+    fn has_lock(&self) -> bool {
+        match (self.inode(LOCK_FILE), locked(&self.lock.0).metadata()) {
+            (Ok(named), Ok(open)) => named == Some(open.ino()),
+            _ => true,
+        }
+    }
+
+    /// Makes the directory [intact](Self::is_intact) again.
+    pub fn mend(&self) -> io::Result<()> {
+        if !self.has_lock() {
+            *locked(&self.lock.0) = take_lock(&self.directory)?;
+        }
+        self.mark();
+        Ok(())
+    }
+
+    /// Identifies the file that has this name now.
+    pub fn inode(&self, name: &str) -> io::Result<Option<u64>> {
+        let stat =
+            |[name]: [String; 1]| rustix::fs::statat(&self.directory, name, AtFlags::empty());
+        match self.with_stored([name], stat) {
+            Err(rustix::io::Errno::NOENT) => Ok(None),
+            found => Ok(Some(found?.st_ino)),
+        }
+    }
+
+    /// When a file was last created, renamed or removed.
+    pub fn modified(&self) -> io::Result<SystemTime> {
+        self.directory.metadata()?.modified()
+    }
+
+    fn with_stored<T, const N: usize>(
+        &self,
+        names: [&str; N],
+        call: impl FnOnce([String; N]) -> T,
+    ) -> T {
+        let has_suffix = self.has_log_suffix.read().unwrap_or_else(PoisonError::into_inner);
+        call(names.map(|name| log_names::find(&self.directory, name, *has_suffix)))
     }
 }
 
@@ -106,33 +205,50 @@ impl Drop for Lock {
     fn drop(&mut self) {
         // Closing the file releases the lock only if no copy of the descriptor is open. A child process holds such a
         // copy between `fork` and `exec`.
-        let _ = self.0.unlock();
+        let _ = locked(&self.0).unlock();
     }
 }
 
 impl Disk for DirectoryDisk {
     fn open(&self, name: &str, create: bool) -> io::Result<Arc<dyn File>> {
-        if create && self.is_marked {
-            super::etcd_marks::write_in(&self.directory)?;
+        if create && *locked(&self.marks) == Marks::Due {
+            self.mark();
         }
-        let file = open_file(&self.directory, name, create)?;
+        let file = self.with_stored([name], |[name]| open_file(&self.directory, &name, create))?;
         Ok(Arc::new(DirectoryFile { file, _lock: Some(Arc::clone(&self.lock)) }))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        Ok(rustix::fs::renameat(&self.directory, from, &self.directory, to)?)
+        self.with_stored([from, to], |[from, to]| {
+            Ok(rustix::fs::renameat(&self.directory, from, &self.directory, to)?)
+        })
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        Ok(rustix::fs::unlinkat(&self.directory, name, AtFlags::empty())?)
+        self.with_stored([name], |[name]| {
+            Ok(rustix::fs::unlinkat(&self.directory, name, AtFlags::empty())?)
+        })
     }
 
     fn list(&self) -> io::Result<Vec<String>> {
-        file_names(&self.directory)
+        self.with_stored([], |[]| log_names::list(&self.directory))
+    }
+
+    fn has_log_suffix(&self) -> bool {
+        *self.has_log_suffix.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn set_log_suffix(&self, keeps_suffix: bool) -> io::Result<()> {
+        let mut has_suffix = self.has_log_suffix.write().unwrap_or_else(PoisonError::into_inner);
+        // After a failure, the newest files have the suffix, so later files need it too.
+        *has_suffix = true;
+        log_names::rename_all(&self.directory, keeps_suffix, || self.sync_dir())?;
+        *has_suffix = keeps_suffix;
+        Ok(())
     }
 
     fn sync_dir(&self) -> io::Result<()> {
-        let mut has_failed = self.has_failed_sync.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut has_failed = locked(&self.has_failed_sync);
         if *has_failed {
             return Err(io::Error::other("an earlier sync of the directory failed"));
         }
@@ -208,7 +324,7 @@ mod tests {
     fn dropping_the_disk_unlocks_the_directory_although_a_copy_of_the_descriptor_is_open() {
         let path = std::env::temp_dir().join(format!("detcd-unlock-{}", std::process::id()));
         let disk = DirectoryDisk::open(&path).unwrap();
-        let _inherited = disk.lock.0.try_clone().unwrap();
+        let _inherited = locked(&disk.lock.0).try_clone().unwrap();
         assert_eq!(DirectoryDisk::open(&path).unwrap_err().kind(), io::ErrorKind::WouldBlock);
         drop(disk);
         DirectoryDisk::open(&path).unwrap();
@@ -228,8 +344,8 @@ mod tests {
         disk.rename("kept", "renamed").unwrap();
         disk.remove("removed").unwrap();
         disk.sync_dir().unwrap();
-        assert_eq!(disk.list().unwrap(), ["renamed", "snap"]);
-        assert!(moved.join("renamed").exists());
+        assert_eq!(disk.list().unwrap(), ["renamed"]);
+        assert!(moved.join("renamed").exists() && moved.join("snap/db").exists());
         assert_eq!(fs::read_dir(&path).unwrap().count(), 0);
         fs::remove_dir_all(base).unwrap();
     }

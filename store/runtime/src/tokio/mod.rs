@@ -11,6 +11,8 @@ mod descriptors;
 mod direct_read;
 mod disk;
 mod etcd_marks;
+mod log_names;
+mod member_folders;
 mod memory;
 mod network;
 mod process;
@@ -31,7 +33,8 @@ use super::{Process, Runtime};
 
 pub use self::descriptors::raise_descriptor_limit;
 pub use self::disk::{DirectoryDisk, LOCK_FILE};
-pub use self::etcd_marks::{remove_etcd_marks, write_etcd_marks};
+pub use self::etcd_marks::{fence_out_etcd, remove_etcd_marks, write_etcd_marks};
+pub use self::member_folders::{LockedFolders, MemberFolders, is_own_disk};
 pub use self::network::TcpNetwork;
 pub use self::read_only::ReadOnlyDirectory;
 pub use self::wal_dir::SplitDisk;

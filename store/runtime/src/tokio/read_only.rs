@@ -5,7 +5,8 @@ use std::io::ErrorKind::{NotADirectory, NotFound};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::disk::{DirectoryFile, file_names, read_outside};
+use super::disk::{DirectoryFile, read_outside};
+use super::log_names;
 use crate::{Disk, File};
 
 /// A directory that refuses all writes. A missing directory counts as empty, and so does a file in its place.
@@ -29,6 +30,7 @@ impl Disk for ReadOnlyDirectory {
         if create {
             return refused();
         }
+        let name = log_names::find(&std::fs::File::open(&self.path)?, name, false);
         Ok(Arc::new(DirectoryFile::read_only(&self.path.join(name))?))
     }
 
@@ -41,7 +43,7 @@ impl Disk for ReadOnlyDirectory {
     }
 
     fn list(&self) -> io::Result<Vec<String>> {
-        match std::fs::File::open(&self.path).and_then(|directory| file_names(&directory)) {
+        match std::fs::File::open(&self.path).and_then(|directory| log_names::list(&directory)) {
             Err(error) if matches!(error.kind(), NotFound | NotADirectory) => Ok(Vec::new()),
             names => names,
         }

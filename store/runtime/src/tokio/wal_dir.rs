@@ -14,7 +14,7 @@ pub struct SplitDisk {
 }
 
 impl SplitDisk {
-    fn place_of(&self, name: &str) -> &DirectoryDisk {
+    pub(super) fn place_of(&self, name: &str) -> &DirectoryDisk {
         if name.starts_with(WAL_PREFIX) { &self.log } else { &self.data }
     }
 }
@@ -44,6 +44,14 @@ impl Disk for SplitDisk {
     fn sync_dir(&self) -> io::Result<()> {
         self.log.sync_dir()?;
         self.data.sync_dir()
+    }
+
+    fn has_log_suffix(&self) -> bool {
+        self.log.has_log_suffix()
+    }
+
+    fn set_log_suffix(&self, keeps_suffix: bool) -> io::Result<()> {
+        self.log.set_log_suffix(keeps_suffix)
     }
 
     fn read_outside(&self, path: &str) -> io::Result<Vec<u8>> {

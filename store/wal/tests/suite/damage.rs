@@ -247,7 +247,7 @@ async fn a_log_of_another_member_is_left_alone() {
         let opened =
             Log::<TokioRuntime>::open(Arc::new(disk.clone()), other, Options::default()).await;
         let error = opened.expect_err("another member's log is refused").to_string();
-        let name = &files[0].0;
+        let name = files[0].0.trim_end_matches(".log");
         assert_eq!(
             error,
             format!(

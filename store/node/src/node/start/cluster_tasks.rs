@@ -47,6 +47,10 @@ pub(super) fn spawn<R: Runtime>(
     tasks.until_stop(async move { reconfigurer.run().await });
     let (versions, versions_dialer) = (replica.clone(), dialer.clone());
     tasks.until_stop(async move { versions.keep_version(&versions_dialer).await });
+    if environment.disk.has_log_suffix() {
+        let (replica, disk, dialer) = (replica.clone(), environment.disk.clone(), dialer.clone());
+        tasks.until_stop(async move { replica.drop_log_suffix(disk, &dialer).await });
+    }
     tasks.until_stop(notice_removal(replica.clone(), dialer.clone(), removed));
 }
 

@@ -77,7 +77,7 @@ impl Lab {
                 sender_removed: false,
                 version: ETCD_COMPATIBLE_VERSION.to_owned(),
                 term: self.members.status(1).term,
-                data_format: 2,
+                data_format: 3,
                 snapshot_base: Revision { main: 2, sub: 0 }.to_bytes().to_vec().into(),
             };
             due.members.iter_mut().for_each(|it| it.has_log &= member == 1);
