@@ -117,7 +117,8 @@ struct Files {
     names: Option<BTreeSet<String>>,
 }
 
-fn is_own(name: &str) -> bool {
+/// Whether a file holds a finding.
+pub fn owns(name: &str) -> bool {
     [COPY, RECENT_CONFLICT].contains(&name) || name.starts_with(DISPUTE)
 }
 
@@ -133,7 +134,7 @@ pub fn begin_copy(disk: &dyn Disk) -> io::Result<()> {
 
 fn replace_files(disk: &dyn Disk, names: &BTreeSet<String>) -> io::Result<()> {
     names.iter().try_for_each(|name| disk.open(name, true).map(drop))?;
-    for name in disk.list()?.iter().filter(|it| is_own(it) && !names.contains(*it)) {
+    for name in disk.list()?.iter().filter(|it| owns(it) && !names.contains(*it)) {
         disk.remove(name)?;
     }
     disk.sync_dir()

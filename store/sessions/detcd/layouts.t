@@ -28,8 +28,8 @@ A container has volumes only for the database and the log.
 
 For an earlier release, such a database must move.
 
-  $ etcdutl migrate --data-dir second --data-format 2 2>&1 | grep -o 'first move.*'
-  first move all regular files except lock from member/snap to member
+  $ etcdutl migrate --data-dir second --data-format 2 2>&1 | grep -o 'first mount.*'
+  first mount or link the disk of member/snap at member instead; * (glob)
   [1]
   $ mv second/member/snap/state* second/member && etcdutl migrate --data-dir second --data-format 2
   an earlier release needs --wal-dir second/member/wal

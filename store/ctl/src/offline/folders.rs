@@ -17,7 +17,8 @@ pub(super) fn find(member: &Path, wal_dir: &str) -> io::Result<MemberFolders> {
 pub(super) fn is_free(directory: &Path) -> bool {
     let is_harmless = |entry: fs::DirEntry| match &*entry.file_name().to_string_lossy() {
         "member" | "snap" | "wal" => is_free(&entry.path()),
-        "lost+found" | LOCK_FILE => true,
+        // `rm -r snap/*` leaves the hidden folder that keeps etcd out.
+        ".touch" | "lost+found" | LOCK_FILE => true,
         name => name.starts_with(RESCUED_PREFIX),
     };
     match fs::read_dir(directory) {

@@ -40,8 +40,9 @@ pub(super) async fn convert(data_dir: &str, number: u8, limit: Duration) -> Resu
     let is_earlier = number <= Format::Segments as u8;
     if is_earlier && folders.database != folders.member {
         return Err(failed(
-            &"earlier releases look for the database in member: first move all regular files \
-              except lock from member/snap to member",
+            &"earlier releases look for the database in member: first mount or link the disk of \
+              member/snap at member instead; if member/snap is a plain folder, move its regular \
+              files except lock to member",
         ));
     }
     let recorded = MemberFolders::recorded_log_place(&folders.member);

@@ -1,12 +1,13 @@
 //! A disk that remembers the name and the length that each open file must have.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, Weak};
 use std::time::SystemTime;
 
+use detcd_node::replica::evidence;
 use detcd_node::runtime::tokio::LockedFolders;
 use detcd_node::runtime::{Disk, File};
 use detcd_node::wal;
@@ -23,6 +24,8 @@ pub(super) struct Shared {
     /// Every change holds this lock for reading. So its writer sees the files as a crash would leave them.
     pub(super) changes: RwLock<()>,
     pub(super) files: Mutex<BTreeMap<String, Weak<GuardedFile>>>,
+    /// The empty files that speak against the member's data. They are closed, but must return with that data.
+    pub(super) findings: Mutex<BTreeSet<String>>,
     pub(super) loss: Mutex<Option<Loss>>,
     pub(super) has_cut_database: AtomicBool,
 }
@@ -48,7 +51,9 @@ fn read<T>(lock: &RwLock<T>) -> RwLockReadGuard<'_, T> {
 
 impl GuardedDisk {
     pub(crate) fn new(folders: LockedFolders, data_dir: PathBuf) -> Self {
+        let names = folders.disk().list().unwrap_or_default();
         Self(Arc::new(Shared {
+            findings: Mutex::new(names.into_iter().filter(|it| evidence::owns(it)).collect()),
             folders,
             data_dir: std::path::absolute(&data_dir).unwrap_or(data_dir),
             changes: RwLock::default(),
@@ -91,6 +96,7 @@ impl GuardedDisk {
     }
 
     fn forget(&self, name: &str) -> Option<(Arc<GuardedFile>, u64)> {
+        lock(&self.0.findings).remove(name);
         let file = lock(&self.0.files).remove(name)?.upgrade()?;
         let (_, inode) = lock(&file.link).take()?;
         Some((file, inode))
@@ -105,6 +111,7 @@ impl Disk for GuardedDisk {
                 return Ok(known);
             }
             let file = disk.open(name, create)?;
+            lock(&self.0.findings).extend(evidence::owns(name).then(|| name.to_owned()));
             let inode = self.0.folders.place_of(name).inode(name)?.unwrap_or_default();
             let file = Arc::new(GuardedFile {
                 disk: self.clone(),

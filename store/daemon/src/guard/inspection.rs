@@ -74,18 +74,31 @@ impl GuardedDisk {
             self.0.has_cut_database.store(true, Ordering::SeqCst);
         } else if wal::owns(name) {
             lock(&self.0.loss).get_or_insert(Loss::Log(file));
-            // The rest may look like a whole log. The next start must not trust it to have all entries and votes.
-            let disk = self.unguarded();
-            if let Err(error) = disk.open(wal::TORN_TAIL, true).and_then(|_| disk.sync_dir()) {
+            if let Err(error) = self.doubt_log() {
                 tracing::error!(%error, "cannot create the file {}", wal::TORN_TAIL);
             }
         }
+    }
+
+    /// What is left may look like a whole log. The next start must not trust it to have all entries and votes.
+    pub(super) fn doubt_log(&self) -> io::Result<()> {
+        self.create_marker(wal::TORN_TAIL)
+    }
+
+    fn create_marker(&self, name: &str) -> io::Result<()> {
+        let disk = self.unguarded();
+        disk.open(name, true).and_then(|_| disk.sync_dir())
     }
 
     fn put_all_back(&self) -> io::Result<()> {
         self.0.folders.all().try_for_each(DirectoryDisk::mend)?;
         let mut removed = self.open_files();
         removed.retain(|(_, file)| file.is_removed());
+        lock(&self.0.findings).iter().try_for_each(|name| self.create_marker(name))?;
+        // This marker stays, because an earlier one may have been removed with the log.
+        if removed.iter().any(|(name, _)| wal::owns(name)) {
+            self.doubt_log()?;
+        }
         // If a crash interrupts this, the next start notices a log without its beginning, but not one without its end.
         removed.iter().rev().try_for_each(|(name, file)| self.put_back(name, file))
     }

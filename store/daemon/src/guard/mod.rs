@@ -125,6 +125,11 @@ impl Guard {
             if replica.config().force_new_cluster {
                 return Err(format!("{loss}; start the member without --force-new-cluster"));
             }
+            let disk = self.disk.clone();
+            let marked = TokioRuntime::blocking(move || disk.doubt_log()).await;
+            marked.map_err(|error| {
+                format!("{loss}, and the disk fails: {error}; replace the member")
+            })?;
             tracing::error!("{loss}; restarting to repair the member; {advice}");
             return Ok(());
         }

@@ -149,3 +149,19 @@ fn the_files_of_a_removed_folder_are_copied_elsewhere() {
         world.expect_files(|name| copy.join("member").join(stored_name(name)));
     });
 }
+
+#[test]
+fn removed_data_returns_with_the_doubts_about_it() {
+    let world = World::new(1);
+    let _log = world.disk.open(NAMES[2], true).unwrap();
+    let markers = ["dispute-1-0", wal::TORN_TAIL, "dispute-2-0"];
+    for name in markers {
+        world.disk.open(name, true).unwrap();
+    }
+    world.disk.remove(markers[2]).unwrap();
+    for name in [NAMES[2], markers[0], markers[1]] {
+        fs::remove_file(world.path(name)).unwrap();
+    }
+    assert_eq!(world.disk.inspect(), None);
+    assert_eq!(markers.map(|name| world.path(name).exists()), [true, true, false]);
+}

@@ -39,7 +39,7 @@ impl MemberFolders {
         let database = holder([&member, &snap], is_database, "database")?;
         let database = database.unwrap_or(if prefers_snap { &snap } else { &member });
         let named = wal_dir.map(|named| {
-            let same = [&member, &wal, database].into_iter().find(|it| real(it) == real(named));
+            let same = [&member, &wal, database].into_iter().find(|it| is_same(it, named));
             same.map_or(named, PathBuf::as_path)
         });
         let log = match named {
@@ -78,7 +78,7 @@ impl MemberFolders {
             fs::File::open(&self.member)?.sync_all()?;
         }
         let data = open(&self.database, "")?.with_etcd_marks_in(fs::File::open(&self.member)?);
-        if self.log == self.database {
+        if is_same(&self.log, &self.database) {
             return Ok(LockedFolders::One(Arc::new(data)));
         }
         let log = open(&self.log, if self.has_outside_log() { "--wal-dir " } else { "" })?;
@@ -158,7 +158,7 @@ fn holder<'a>(
     };
     let [first, second] = folders;
     match (holds(first)?, holds(second)) {
-        (true, Ok(true)) if real(first) != real(second) => Err(io::Error::other(format!(
+        (true, Ok(true)) if !is_same(first, second) => Err(io::Error::other(format!(
             "both {} and {} have files of a {what}: move the outdated ones away",
             first.display(),
             second.display()
@@ -166,6 +166,13 @@ fn holder<'a>(
         (true, _) => Ok(Some(first)),
         (false, holds) => Ok(holds?.then_some(second)),
     }
+}
+
+/// Whether links or mounts lead to one folder, which need not exist yet.
+fn is_same(one: &Path, other: &Path) -> bool {
+    let identity =
+        |path: &Path| path.metadata().map(|it| (it.dev(), it.ino())).map_err(|_| real(path));
+    identity(one) == identity(other)
 }
 
 /// Resolves the links in the part of the path that exists.
