@@ -39,11 +39,13 @@ impl CorsPolicy {
     }
 
     /// Whether the request may act with its cookies. A browser also adds them to the web sockets of foreign pages, so
-    /// the wildcard is not enough. Cookies do not tell the ports of a host apart.
+    /// the wildcard is not enough.
     pub(super) fn trusts_cookies<B>(&self, request: &Request<B>) -> bool {
         let Some(origin) = request.headers().get(header::ORIGIN) else { return true };
-        let is_own =
-            |page: Uri| host(&HeaderMap::new(), &page) == host(request.headers(), request.uri());
+        let host = request.headers().get(header::HOST);
+        let is_own = |page: Uri| {
+            page.authority().zip(host).is_some_and(|(page, host)| host == page.as_str())
+        };
         self.origins.iter().any(|it| it == origin)
             || Uri::try_from(origin.as_bytes()).is_ok_and(is_own)
     }

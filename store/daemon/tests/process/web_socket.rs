@@ -85,6 +85,7 @@ async fn a_cookie_logs_in_unless_a_foreign_page_sends_it() {
         ("", "revision"),
         ("origin: http://a.example\r\n", "revision"),
         ("origin: http://b.example\r\n", "user name is empty"),
+        ("origin: http://127.0.0.1:1\r\n", "user name is empty"),
     ] {
         let headers = format!("{origin}cookie: a=b; token={token}\r\n");
         let answer = ask(&mut open(&member, "/v3/kv/put", &headers).1, r#"{"key":"aw=="}"#);
