@@ -3,7 +3,7 @@
 use detcd_api::Client;
 use detcd_api::etcdserverpb::*;
 use futures_util::{StreamExt as _, stream};
-use tonic::{Status, Streaming};
+use tonic::{Code, Status, Streaming};
 
 use super::transcript::outcome;
 use crate::auth::with_token;
@@ -18,41 +18,74 @@ pub(super) fn last_put() -> PutRequest {
     PutRequest::new(LAST_KEY, "")
 }
 
-pub(super) struct Watch(Result<Streaming<WatchResponse>, Status>);
+pub(super) struct Watch {
+    responses: Result<Streaming<WatchResponse>, Status>,
+    /// The request that would resume the watch.
+    create: WatchCreateRequest,
+    seen: Fields,
+}
 
 impl Watch {
     /// Watches the keys below `watched/`, from `first` on.
     pub(super) async fn open(client: &Client<Channel>, known: &ServerState, first: &str) -> Self {
         let keys = WatchCreateRequest::key(format!("watched/{first}"));
-        let create = WatchCreateRequest { range_end: "watched0".into(), prev_kv: true, ..keys };
-        let requests = stream::iter([WatchRequest::from(create)]).chain(stream::pending());
-        let opening = async {
-            let mut responses =
-                client.watch().watch(with_token(requests, known)).await?.into_inner();
-            next(&mut responses).await.map(|_| responses)
-        };
-        Self(opening.await)
+        let mut create = WatchCreateRequest { range_end: "watched0".into(), prev_kv: true, ..keys };
+        Self { responses: start(client, known, &mut create).await, create, seen: Fields::new() }
     }
 
     /// The events up to [`last_put`], or why the watch has ended.
-    pub(super) async fn rest(self) -> Fields {
+    pub(super) async fn rest(mut self) -> Fields {
+        outcome(self.read()).await
+    }
+
+    /// Like [`Self::rest`], but resumes once after `Unavailable` with the current token, as etcd's clients do.
+    pub(super) async fn rest_with_login(
+        mut self,
+        client: &Client<Channel>,
+        known: &ServerState,
+    ) -> Fields {
         outcome(async {
-            let (mut responses, mut seen) = (self.0?, Fields::new());
-            loop {
-                for event in next(&mut responses).await?.events {
-                    let (kv, previous) =
-                        (event.kv.unwrap_or_default(), event.prev_kv.map(|it| it.value.len()));
-                    // Concurrent puts have no fixed order, so the key is left out.
-                    let summary = (event.r#type, kv.mod_revision, kv.value.len(), previous);
-                    seen.insert(format!("events[{}]", seen.len()), format!("{summary:?}"));
-                    if kv.key == LAST_KEY {
-                        return Ok(seen);
-                    }
+            match self.read().await {
+                Err(status) if status.code() == Code::Unavailable => {
+                    self.responses = start(client, known, &mut self.create).await;
+                    self.read().await
                 }
+                read => read,
             }
         })
         .await
     }
+
+    async fn read(&mut self) -> Result<Fields, Status> {
+        let responses = self.responses.as_mut().map_err(|status| status.clone())?;
+        loop {
+            for event in next(responses).await?.events {
+                let (kv, previous) =
+                    (event.kv.unwrap_or_default(), event.prev_kv.map(|it| it.value.len()));
+                // Concurrent puts have no fixed order, so the key is left out.
+                let summary = (event.r#type, kv.mod_revision, kv.value.len(), previous);
+                self.seen.insert(format!("events[{}]", self.seen.len()), format!("{summary:?}"));
+                self.create.start_revision = kv.mod_revision + 1;
+                if kv.key == LAST_KEY {
+                    return Ok(std::mem::take(&mut self.seen));
+                }
+            }
+        }
+    }
+}
+
+async fn start(
+    client: &Client<Channel>,
+    known: &ServerState,
+    create: &mut WatchCreateRequest,
+) -> Result<Streaming<WatchResponse>, Status> {
+    let requests = stream::iter([WatchRequest::from(create.clone())]).chain(stream::pending());
+    let mut responses = client.watch().watch(with_token(requests, known)).await?.into_inner();
+    let created = next(&mut responses).await?;
+    if create.start_revision == 0 {
+        create.start_revision = created.header.unwrap_or_default().revision + 1;
+    }
+    Ok(responses)
 }
 
 async fn next(responses: &mut Streaming<WatchResponse>) -> Result<WatchResponse, Status> {

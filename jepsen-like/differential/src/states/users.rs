@@ -46,10 +46,11 @@ pub(super) async fn play(client: &Client<Channel>, seed: u64, notes: &mut Transc
         requests.extend(as_root(back));
         requests.push(by(ROOT, Request::Put(streams::last_put())));
         notes.run(case, client, known, requests).await;
-        notes.note(&format!("a watch across {case}"), watch.rest().await);
         known.tokens.clear();
         let logins = vec![Call::Enable, authenticate(ROOT, ANN), authenticate(ANN, ANN)];
         notes.run(case, client, known, as_root(logins)).await;
+        known.current_token = known.tokens.get(ANN).cloned();
+        notes.note(&format!("a watch across {case}"), watch.rest_with_login(client, known).await);
     }
     Ok(())
 }
