@@ -136,7 +136,7 @@ async fn perform(lab: Lab) -> Checked {
         lab.members.cluster.kill(1);
         _ = join(read(), put(follower, "a", 0)).await;
         // The member holds the put for longer than its client waits.
-        _ = read().await;
+        wait(5_000).await;
         Ok(())
     };
     let growing = [BROKEN_STREAMS, FAILED_READS, FAILED_PROPOSALS];
