@@ -89,7 +89,7 @@ The restored cluster reuses revisions. Neither an undo nor the job mixes the two
   [1]
   $ job && eventually has_lines 4 job.log && stop job && grep gap job.log
   detcd: gap: the changes end at revision *: the cluster has another history, so it was restored or replaced; a new snapshot follows (glob)
-  $ restore --at 12 | grep abandoned
+  $ etcd backup restore backups --data-dir other.etcd --at 12 2>&1 | grep abandoned
   detcd: this is revision 12 of *Z, and the changes break off before etcd_*.bak; if the cluster was restored there, this history may be abandoned, so give a time (glob)
 
 A compaction while the job is down leaves a gap.
