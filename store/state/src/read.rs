@@ -24,6 +24,8 @@ const LISTED_KEY_BYTES: usize = 80;
 const BARE_KEY_BYTES: usize = 200;
 /// A range of more chunks is deferred even if the budget has room.
 const KEPT_CHUNKS_MAX: usize = 512;
+/// The read of a single key reserves one chunk, up to this size. A chunk may be unlimited.
+const RESERVED_BYTES_MAX: usize = 1 << 20;
 /// A smaller range is never deferred, because its response is sent in one part.
 const DEFERRED_BYTES_MIN: usize = 64 << 10;
 
@@ -112,7 +114,8 @@ impl<R: Runtime> State<R> {
     ) -> Result<ChargedRange, ReadError> {
         let (begin, is_single) = (R::Instant::now(), range.range_end.is_empty());
         // A single key waits for memory, and is then neither deferred nor refused.
-        let (unlimited, value_bytes) = (Account::default(), self.sizes().chunk_bytes);
+        let (unlimited, value_bytes) =
+            (Account::default(), self.sizes().chunk_bytes.min(RESERVED_BYTES_MAX));
         let terms = if is_single { (&unlimited, Delivery::Whole) } else { (account, delivery) };
         let (mut charge, mut room_for_value) = (terms.0.result(), None);
         let answer = loop {
