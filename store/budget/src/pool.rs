@@ -52,7 +52,7 @@ pub(crate) const INPUT: &[Kind] = &[Kind::Calls, Kind::Unread, Kind::Arriving, K
 /// What waits for a client's streams.
 pub(crate) const OUTPUT: &[Kind] = &[Kind::Events, Kind::Responses];
 
-/// How much a piece of work depends on memory. The value is twice the multiple of the free bytes.
+/// What happens to a piece of work without room. Its threshold is the free bytes times half of this value.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Need {
     /// It can read its data again later. One connection gets a fifth of the pool.

@@ -18,8 +18,9 @@ use super::subscription::Subscription;
 const GROUP_MESSAGES_MAX: usize = 128;
 /// A group takes no further message once it has this size.
 const GROUP_BYTES_MAX: usize = 64 << 10;
-/// A response is sent in parts if it is larger than this many reads of the history, without and with spare memory.
+/// A response up to this multiple of `batch_bytes_max` is always sent whole.
 const WHOLE_BATCHES_MIN: usize = 2;
+/// With spare memory, a response up to this multiple is sent whole too.
 const WHOLE_BATCHES_MAX: usize = 64;
 
 pub(super) struct Sender<'a, R> {
