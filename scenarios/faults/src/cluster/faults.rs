@@ -42,7 +42,9 @@ impl Cluster {
             ClusterFault::Pause(who, lasting) => {
                 let _turn = self.lifecycle.lock().await;
                 let processes = self.running(&who, dice)?;
-                processes.iter().for_each(|process| process.pause());
+                for process in &processes {
+                    process.pause().await;
+                }
                 Ok(Ongoing::new(sleep(lasting), async move {
                     processes.iter().for_each(|process| process.resume());
                     Ok(())

@@ -74,11 +74,21 @@ impl Process {
         self.exited.stopped().await;
     }
 
-    /// Each pause needs its own [`Self::resume`].
-    pub(super) fn pause(&self) {
-        let (pause, resumed) = mpsc::channel();
-        lock(&self.pauses).push(pause);
-        self.runtime.spawn(async move { resumed.recv() });
+    /// Returns when the thread is blocked. Each pause needs its own [`Self::resume`].
+    pub(super) async fn pause(&self) {
+        let ((pause, resumed), (report, blocked)) = (mpsc::channel(), oneshot::channel());
+        let was_paused = {
+            let mut pauses = lock(&self.pauses);
+            pauses.push(pause);
+            pauses.len() > 1
+        };
+        self.runtime.spawn(async move {
+            _ = report.send(());
+            resumed.recv()
+        });
+        if !was_paused {
+            _ = blocked.await;
+        }
     }
 
     pub(super) fn resume(&self) {

@@ -34,9 +34,8 @@ async fn killed_members_return_with_their_ports_and_data() {
     put(&served, 1, "kept").await;
     served.inject("pause 1 for 60m");
     let paused = served.client(1);
-    assert!(
-        timeout(Duration::from_millis(300), paused.kv().range(RangeRequest::all())).await.is_err()
-    );
+    let answer = timeout(Duration::from_millis(300), paused.kv().range(RangeRequest::all())).await;
+    answer.expect_err("a paused member does not answer");
     served.inject("kill all");
     assert!(served.client(2).kv().range(RangeRequest::all()).await.is_err());
     served.inject("restart all");
