@@ -324,7 +324,7 @@ fn look(disk: &SimDisk, has_lost_disk: bool, observation: &Observation) -> Optio
         Observation::Started { .. } if has_lost_disk || disk.is_damaged() => Some(Witness::Damaged),
         // A member that has rejoined abstains, and has no entry beyond the copied state.
         Observation::Started { vote: Some(vote), applied: applied @ 1.., last_log, .. }
-            if vote.candidate == 0 && applied == last_log && disk.may_seem_damaged() =>
+            if vote.candidate == 0 && applied == last_log && disk.counters().writes_astray > 0 =>
         {
             Some(Witness::Damaged)
         }

@@ -205,12 +205,6 @@ impl SimDisk {
         self.shared.state().is_damaged
     }
 
-    /// Whether a fault may have made its member take the files for damaged.
-    pub(crate) fn may_seem_damaged(&self) -> bool {
-        let state = self.shared.state();
-        state.has_failed_read || state.counters.writes_astray > 0
-    }
-
     /// All misdirected writes, oldest first.
     pub fn astray(&self) -> Vec<Astray> {
         self.shared.state().astray()

@@ -225,7 +225,7 @@ impl File for Handle {
     fn read_uncached_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         self.operate(Call::Read, |state, place| {
             state.charge(state.timing.transfer(buffer.len()));
-            state.may_fail(place).inspect_err(|_| state.has_failed_read = true)?;
+            state.may_fail(place)?;
             let stored = state.stored(self.file);
             if stored.unreadable.range(sectors(offset, buffer.len())).next().is_some() {
                 state.struck(Strike::Unreadable, place);

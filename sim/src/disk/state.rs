@@ -50,7 +50,6 @@ pub(super) struct State {
     pub(super) power_until: Option<u64>,
     /// Set by `SimDisk::flip_bit`, `break_sector` and `misplace_sector`.
     pub(super) is_damaged: bool,
-    pub(super) has_failed_read: bool,
     pub(super) strays: Vec<Stray>,
     pub(super) sites: Sites,
     busy_until: u64,
@@ -104,7 +103,6 @@ impl State {
             outside_blocking: 0,
             power_until: None,
             is_damaged: false,
-            has_failed_read: false,
             strays: Vec::new(),
             sites: Sites::default(),
             busy_until: 0,

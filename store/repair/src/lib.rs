@@ -22,10 +22,10 @@ mod divergence;
 mod leader;
 mod marker;
 mod replace;
+mod retries;
 mod rows;
 mod service;
 mod set_aside;
-mod space;
 mod wait;
 
 use detcd_config::Config;
@@ -37,8 +37,8 @@ pub use self::comparison::{Comparison, Parts as ComparisonParts};
 pub use self::divergence::outvoted;
 pub use self::leader::serve_rejoins;
 pub use self::marker::{Marker, Stage, request};
+pub use self::retries::reclaiming;
 pub use self::service::RepairService;
-pub use self::space::reclaiming;
 pub use self::wait::{Outcome, Rejoin};
 
 /// Whether a starting member may wait for other members. `--force-new-cluster` declares them lost.

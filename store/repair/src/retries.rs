@@ -1,4 +1,7 @@
-//! Gives the space of damaged files that were set aside to any call that finds the disk full.
+//! Repeats the failed disk calls that may succeed the second time.
+//!
+//! A call that finds the disk full first gets the space of damaged files that were set aside.
+//! A read must fail twice to count as damage, because a member cannot return to its files once its rejoin has begun.
 
 use std::io;
 use std::sync::Arc;
@@ -12,7 +15,7 @@ use crate::set_aside;
 /// Wraps a member's data directory.
 pub fn reclaiming(disk: Arc<dyn Disk>) -> Arc<dyn Disk> {
     let spare = Arc::new(Spare { disk: Arc::clone(&disk), releases: AtomicU64::default() });
-    Arc::new(Reclaiming { inner: disk, spare })
+    Arc::new(Retrying { inner: disk, spare })
 }
 
 #[derive(Debug)]
@@ -50,16 +53,22 @@ impl Spare {
     }
 }
 
+fn read_twice(mut read: impl FnMut() -> io::Result<()>) -> io::Result<()> {
+    let Err(error) = read() else { return Ok(()) };
+    read()
+        .inspect(|()| tracing::warn!(%error, "a read has needed a second attempt; check the disk"))
+}
+
 #[derive(Debug)]
-struct Reclaiming<T: ?Sized> {
+struct Retrying<T: ?Sized> {
     spare: Arc<Spare>,
     inner: Arc<T>,
 }
 
-impl Disk for Reclaiming<dyn Disk> {
+impl Disk for Retrying<dyn Disk> {
     fn open(&self, name: &str, create: bool) -> io::Result<Arc<dyn File>> {
         let inner = self.spare.retrying(|| self.inner.open(name, create))?;
-        Ok(Arc::new(Reclaiming { inner, spare: Arc::clone(&self.spare) }))
+        Ok(Arc::new(Retrying { inner, spare: Arc::clone(&self.spare) }))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
@@ -91,7 +100,7 @@ impl Disk for Reclaiming<dyn Disk> {
     }
 }
 
-impl File for Reclaiming<dyn File> {
+impl File for Retrying<dyn File> {
     fn len(&self) -> io::Result<u64> {
         self.inner.len()
     }
@@ -101,7 +110,7 @@ impl File for Reclaiming<dyn File> {
     }
 
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
-        self.inner.read_at(offset, buffer)
+        read_twice(|| self.inner.read_at(offset, buffer))
     }
 
     fn read_cached_at(&self, offset: u64, buffer: &mut [u8]) -> bool {
@@ -109,7 +118,7 @@ impl File for Reclaiming<dyn File> {
     }
 
     fn read_uncached_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
-        self.inner.read_uncached_at(offset, buffer)
+        read_twice(|| self.inner.read_uncached_at(offset, buffer))
     }
 
     fn write_at(&self, offset: u64, data: &[u8]) -> io::Result<()> {
