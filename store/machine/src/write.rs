@@ -15,6 +15,9 @@ use crate::reader::{Chunk, RangeReader};
 use crate::row::{KeyValue, Revision, Row, Rows};
 use crate::span::Span;
 
+/// The revision and the digest follow the rows of a write.
+const META_CHANGES: usize = 2;
+
 pub(crate) struct Write<'a> {
     index: &'a mut Index,
     leases: &'a mut LeaseTable,
@@ -76,6 +79,9 @@ impl<'a> Write<'a> {
     pub(crate) fn delete_range(&mut self, delete: &DeleteRange) -> DeleteRangeOutcome {
         let doomed = live_keys(self.index, &Span::new(&delete.key, &delete.range_end));
         let mut outcome = DeleteRangeOutcome::default();
+        // The allocator keeps the buffers that a list outgrows for a while.
+        self.effects.changes.reserve(doomed.len() + META_CHANGES);
+        self.effects.events.reserve(doomed.len());
         for (key, seen) in doomed {
             if delete.prev_kv {
                 outcome.prev_kvs.push(self.value(seen.revision));
@@ -173,7 +179,7 @@ pub(crate) fn stored_value(rows: &dyn Rows, revision: Revision) -> Arc<KeyValue>
 }
 
 fn live_keys(index: &Index, span: &Span) -> Vec<(Bytes, Seen)> {
-    let mut live = Vec::new();
+    let mut live = Vec::with_capacity(index.count(span));
     let _ = index.walk(span, Keys::Live, Direction::Ascending, &mut |key, history| {
         live.extend(history.latest().map(|seen| (Bytes::copy_from_slice(key), seen)));
         ControlFlow::Continue(())

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use detcd_budget::{Account, Charge};
-use detcd_machine::{Command, Outcome, Range, Revision, Row, Txn, TxnOp};
+use detcd_machine::{Command, DeleteRange, Outcome, Range, Revision, Row, Txn, TxnOp};
 use detcd_runtime::Runtime;
 
 use super::apply::Fetched;
@@ -11,6 +11,8 @@ use super::{Answer, ReadError, State};
 
 /// The memory of a row or of its message, besides the key and the value.
 const ROW_OVERHEAD_BYTES: usize = 200;
+/// The memory of a deleted key until its commit: its event, its change and its tombstone.
+const DELETION_BYTES: usize = 600;
 
 impl<R: Runtime> State<R> {
     /// Executes a read-only transaction and returns the result with its revision. Starts over if a concurrent write
@@ -123,6 +125,15 @@ impl<R: Runtime> State<R> {
             let count = Box::pin(self.unmetered_range(&current)).await?.count;
             let keys = if range.limit > 0 { count.min(range.limit) } else { count };
             charge.grow(keys as usize * ROW_OVERHEAD_BYTES)?;
+        }
+        // A deletion without `prev_kv` is never refused, because it frees memory.
+        for op in txn.operations() {
+            if let TxnOp::DeleteRange(DeleteRange { key, range_end, prev_kv: true }) = op {
+                let (key, range_end) = (key.clone(), range_end.clone());
+                let current = Range { key, range_end, count_only: true, ..Range::default() };
+                let count = Box::pin(self.unmetered_range(&current)).await?.count;
+                charge.grow(count as usize * DELETION_BYTES)?;
+            }
         }
         Ok(())
     }

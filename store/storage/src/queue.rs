@@ -49,7 +49,8 @@ pub(super) struct Flush {
 impl Flush {
     /// Merges the changes of all batches.
     pub(super) fn into_delta(self) -> Delta {
-        let (mut delta, mut rows) = (Delta::default(), Vec::new());
+        let changes = self.batches.iter().map(|batch| batch.changes.len()).sum();
+        let (mut delta, mut rows) = (Delta::default(), Vec::with_capacity(changes));
         for change in self.batches.into_iter().flat_map(|batch| batch.changes) {
             match change {
                 Change::Put { revision, row } => rows.push((revision, Some(row))),

@@ -102,7 +102,10 @@ impl History {
         let last = self.latest()?;
         assert!(last.revision < revision, "delete at {revision:?} after {:?}", last.revision);
         let generation = self.open.take()?;
-        self.extra.get_or_insert_default().closed.push(Closed { generation, deleted: revision });
+        let closed = &mut self.extra.get_or_insert_default().closed;
+        // Most keys are deleted only once, and a first push would allocate room for four.
+        closed.reserve_exact(usize::from(closed.is_empty()));
+        closed.push(Closed { generation, deleted: revision });
         Some(last)
     }
 
