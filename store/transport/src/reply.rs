@@ -10,6 +10,7 @@ use http::{HeaderMap, HeaderValue};
 use http_body::Frame;
 use prost::Message;
 use tonic::Status;
+use tonic::metadata::MetadataValue;
 
 /// Size of the prefix before each gRPC message: a compression flag and the message length.
 pub(super) const PREFIX_BYTES: usize = 5;
@@ -50,12 +51,13 @@ pub(super) fn checked_length(size: usize, bytes_max: usize) -> Result<u32, Statu
     })
 }
 
-/// The error for a call that has no room now. etcd's Go client and jetcd repeat reads and watches after this code.
-/// Go's client would not repeat a read if the text were exactly etcd's `too many requests`.
+/// The error for a call that has no room now, and has had no effect. jetcd repeats reads and watches after this code.
+/// etcd's Go client also repeats writes, but only after this exact text (`isSafeRetryMutableRPC`).
 pub fn lacks_memory() -> Status {
-    Status::unavailable(
-        "etcdserver: too many requests for the free memory; try again later, or add memory",
-    )
+    let mut status = Status::unavailable("there is no connection available");
+    let reason = "too many requests for the free memory; try again later, or add memory";
+    status.metadata_mut().insert("detcd-reason", MetadataValue::from_static(reason));
+    status
 }
 
 /// The error for a result that must be in memory as a whole, and would not even fit alone.
