@@ -5,13 +5,16 @@ use std::sync::Arc;
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::request_op::Request as Op;
+use detcd_api::etcdserverpb::response_op::Response::{
+    self as OpResponse, ResponseDeleteRange, ResponseTxn,
+};
 use detcd_api::etcdserverpb::{
-    CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest,
-    PutResponse, RangeRequest, RequestOp, TxnRequest, TxnResponse,
+    CompactionRequest, CompactionResponse, DeleteRangeRequest, PutRequest, PutResponse,
+    RangeRequest, RequestOp, TxnRequest, TxnResponse,
 };
 use detcd_budget::Charge;
 use detcd_convert as convert;
-use detcd_machine::{Command, Outcome, Requester, TxnOp};
+use detcd_machine::{Command, DeleteRange, Outcome, Requester, Txn, TxnOp};
 use detcd_replica::{Answer, Replica};
 use detcd_runtime::Runtime;
 use detcd_state::Delivery;
@@ -22,8 +25,10 @@ use tonic::{Request, Response, Status};
 
 use super::abandoned::Abandoned;
 use super::admission::{Admission, Caller};
+use super::large_list::{LargeList, has_list, is_too_large};
 use super::prefixes::Reads;
 use super::range_reply::{RangeReply, StreamReply};
+use super::txn_reply::TxnReply;
 use super::{
     Limits, error_mapping, header, identity, range_stream, request_cost, slow_requests, validate,
 };
@@ -77,6 +82,16 @@ impl<R: Runtime> KvService<R> {
 
 fn accepted(answer: Answer) -> Result<(i64, Outcome), Error> {
     Ok((answer.revision, answer.outcome.map_err(error_mapping::rejection)?))
+}
+
+struct TxnCall<R: Runtime> {
+    caller: Caller,
+    path: Path,
+    /// The size of the request.
+    bytes: usize,
+    /// The part of the quota that the request needs.
+    cost: u64,
+    begin: R::Instant,
 }
 
 /// How a transaction is executed.
@@ -177,31 +192,50 @@ impl<R: Runtime> KvService<R> {
     pub(super) async fn delete_range(
         &self,
         request: Request<DeleteRangeRequest>,
-    ) -> Result<(DeleteRangeResponse, Charge), Status> {
+    ) -> Result<TxnReply, Status> {
         let (metadata, extensions, request) = request.into_parts();
         validate::delete_range(&request)?;
         self.limits().check_size(&request)?;
         let caller = Caller::identify(&self.replica, &metadata, extensions).await?;
-        match self
-            .write(
-                &caller,
-                (request.encoded_len(), 0),
-                Command::DeleteRange(convert::delete_range(request)),
-            )
-            .await?
-        {
+        let (bytes, delete) = (request.encoded_len(), convert::delete_range(request));
+        let deleted = self.run_deletion(&caller, bytes, delete.clone()).await;
+        if is_too_large(&deleted) {
+            return Box::pin(self.run_large_deletion(&caller, bytes, delete)).await;
+        }
+        Ok(TxnReply::new(deleted?, caller.account.result()))
+    }
+
+    async fn run_large_deletion(
+        &self,
+        caller: &Caller,
+        bytes: usize,
+        delete: DeleteRange,
+    ) -> Result<TxnReply, Status> {
+        let bare = DeleteRange { prev_kv: false, ..delete.clone() };
+        let list =
+            LargeList::take(&mut [TxnOp::DeleteRange(delete)], &self.replica, caller).await?;
+        let list = list.ok_or_else(detcd_transport::exceeds_budget)?;
+        let mut response = self.run_deletion(caller, bytes, bare).await?;
+        let list = list.read(&mut response, &self.replica, caller).await?;
+        Ok(TxnReply::with_list(response, caller.account.result(), list))
+    }
+
+    async fn run_deletion(
+        &self,
+        caller: &Caller,
+        bytes: usize,
+        delete: DeleteRange,
+    ) -> Result<OpResponse, Status> {
+        match self.write(caller, (bytes, 0), Command::DeleteRange(delete)).await? {
             (revision, Outcome::DeleteRange(outcome)) => {
                 let header = header::at(&self.replica, revision);
-                Ok((convert::delete_range_response(&outcome, header), caller.account.result()))
+                Ok(ResponseDeleteRange(convert::delete_range_response(&outcome, header)))
             }
             (_, other) => Err(mismatch("DeleteRange", &other)),
         }
     }
 
-    pub(super) async fn txn(
-        &self,
-        request: Request<TxnRequest>,
-    ) -> Result<(TxnResponse, Charge), Status> {
+    pub(super) async fn txn(&self, request: Request<TxnRequest>) -> Result<TxnReply, Status> {
         let (metadata, extensions, request) = request.into_parts();
         validate::txn(&request, &self.limits())?;
         let path = path(&request);
@@ -215,13 +249,41 @@ impl<R: Runtime> KvService<R> {
             self.read_barrier().await?;
         }
         let caller = Caller::identify(&self.replica, &metadata, extensions).await?;
-        let cost = request_cost::txn(&request);
-        let (bytes, mut rows) = (request.encoded_len(), caller.account.result());
-        let txn = convert::txn(request);
+        let (bytes, cost) = (request.encoded_len(), request_cost::txn(&request));
+        let (call, txn) = (TxnCall { caller, path, bytes, cost, begin }, convert::txn(request));
+        let copy = has_list(&txn).then(|| txn.clone());
+        let reply = match (self.run_txn(&call, txn).await, copy) {
+            (ran, Some(txn)) if is_too_large(&ran) => {
+                Box::pin(self.run_large_txn(&call, txn)).await
+            }
+            (ran, _) => ran.map(|(response, rows)| TxnReply::new(ResponseTxn(response), rows)),
+        };
+        if let (Ok(_), Some(timed)) = (&reply, timed) {
+            timed.succeeded();
+        }
+        reply
+    }
+
+    async fn run_large_txn(&self, call: &TxnCall<R>, mut txn: Txn) -> Result<TxnReply, Status> {
+        let (replica, caller) = (&self.replica, &call.caller);
+        let on_success = LargeList::take(&mut txn.success, replica, caller).await?;
+        let on_failure = LargeList::take(&mut txn.failure, replica, caller).await?;
+        let (mut response, rows) = self.run_txn(call, txn).await?;
+        let Some(list) = (if response.succeeded { on_success } else { on_failure }) else {
+            return Ok(TxnReply::new(ResponseTxn(response), rows));
+        };
+        let own = response.responses.get_mut(list.position).and_then(|it| it.response.as_mut());
+        let list = list.read(own.ok_or(Error::Timeout)?, replica, caller).await?;
+        Ok(TxnReply::with_list(ResponseTxn(response), rows, list))
+    }
+
+    async fn run_txn(&self, call: &TxnCall<R>, txn: Txn) -> Result<(TxnResponse, Charge), Status> {
+        let &TxnCall { ref caller, path, bytes, cost, begin } = call;
+        let mut rows = caller.account.result();
         let answer = match path {
-            Path::Propose => self.write(&caller, (bytes, cost), Command::Txn(txn)).await?,
+            Path::Propose => self.write(caller, (bytes, cost), Command::Txn(txn)).await?,
             Path::Linearizable | Path::Serializable => {
-                self.admission.check(&caller, || TxnOp::Txn(txn.clone())).await?;
+                self.admission.check(caller, || TxnOp::Txn(txn.clone())).await?;
                 let answer =
                     self.replica.read_txn_for(&caller.by, &txn, &caller.account, &mut rows).await;
                 slow_requests::note_read(&self.replica, begin, "read-only txn ", &txn, String::new);
@@ -230,9 +292,6 @@ impl<R: Runtime> KvService<R> {
         };
         match answer {
             (revision, Outcome::Txn(outcome)) => {
-                if let Some(timed) = timed {
-                    timed.succeeded();
-                }
                 let header = header::at(&self.replica, revision);
                 Ok((convert::txn_response(&outcome, header), rows))
             }

@@ -28,6 +28,7 @@ mod health_checks;
 mod http;
 mod identity;
 mod kv;
+mod large_list;
 mod lease;
 mod maintenance;
 mod message_counter;

@@ -18,6 +18,8 @@ use tonic::Status;
 
 /// The number of the field `kvs` in `RangeResponse`.
 pub(super) const KVS: u32 = 2;
+/// The number of the field `prev_kvs` in `DeleteRangeResponse`.
+pub(super) const PREV_KVS: u32 = 3;
 /// The number of the field `range_response` in `RangeStreamResponse`.
 const RANGE_RESPONSE: u32 = 1;
 /// A large response is sent in parts of about this size.
@@ -28,6 +30,7 @@ pub(super) const PART_BYTES: usize = 64 << 10;
 pub(super) struct RangeReply {
     /// The fields before the key-values.
     head: RangeResponse,
+    field: u32,
     kvs: KeyValues,
     /// The fields after the key-values.
     tail: RangeResponse,
@@ -44,15 +47,35 @@ pub(super) struct RangeReply {
 impl RangeReply {
     /// A reply with deferred key-values can only be sent as a [`Reply`].
     pub(super) fn new(header: Option<ResponseHeader>, range: ChargedRange) -> Self {
+        Self::in_field(KVS, header, range)
+    }
+
+    /// Only the key-values, as the end of a `DeleteRangeResponse`.
+    pub(super) fn prev_kvs(mut range: ChargedRange) -> Self {
+        range.answer.count = 0;
+        Self::in_field(PREV_KVS, None, range)
+    }
+
+    fn in_field(field: u32, header: Option<ResponseHeader>, range: ChargedRange) -> Self {
         let ChargedRange { answer: RangeAnswer { kvs, more, count, .. }, deferred, charge } = range;
         let head = RangeResponse { header, ..RangeResponse::default() };
         let tail = RangeResponse { more, count, ..RangeResponse::default() };
         let later = deferred.as_ref().map_or(&[][..], Deferred::lens);
         let lens = (0..kvs.count()).map(|at| kvs.encoded_len(at)).chain(later.iter().copied());
-        let kvs_len: usize = lens.map(|len| field_len(KVS, len)).sum();
+        let kvs_len: usize = lens.map(|len| field_len(field, len)).sum();
         let (size, later) = (head.encoded_len() + kvs_len + tail.encoded_len(), later.len());
         let deferred = deferred.map(|source| (source, later));
-        Self { size, head, kvs, tail, sent: 0, deferred, part: Charge::default(), _whole: charge }
+        Self {
+            size,
+            head,
+            field,
+            kvs,
+            tail,
+            sent: 0,
+            deferred,
+            part: Charge::default(),
+            _whole: charge,
+        }
     }
 
     /// The response for a caller inside the member.
@@ -65,7 +88,7 @@ impl RangeReply {
     fn encode(&self, buffer: &mut impl BufMut) {
         self.head.encode_raw(buffer);
         for at in 0..self.kvs.count() {
-            begin_field(KVS, self.kvs.encoded_len(at), buffer);
+            begin_field(self.field, self.kvs.encoded_len(at), buffer);
             self.kvs.encode(at, buffer);
         }
         self.tail.encode_raw(buffer);
@@ -100,13 +123,13 @@ impl Reply for RangeReply {
         while self.sent < self.kvs.count() {
             let len = self.kvs.encoded_len(self.sent);
             let room = buffer.capacity() - buffer.len();
-            if field_len(KVS, len) > room {
+            if field_len(self.field, len) > room {
                 if self.sent > first {
                     return;
                 }
-                buffer.reserve_exact(field_len(KVS, len) + self.tail.encoded_len());
+                buffer.reserve_exact(field_len(self.field, len) + self.tail.encoded_len());
             }
-            begin_field(KVS, len, buffer);
+            begin_field(self.field, len, buffer);
             self.kvs.encode(self.sent, buffer);
             self.sent += 1;
         }
@@ -144,7 +167,7 @@ impl Message for StreamReply {
 }
 
 /// The size of a field that contains a message of `len` bytes.
-fn field_len(field: u32, len: usize) -> usize {
+pub(super) fn field_len(field: u32, len: usize) -> usize {
     key_len(field) + encoded_len_varint(len as u64) + len
 }
 

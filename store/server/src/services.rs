@@ -9,7 +9,6 @@ use detcd_api::etcdserverpb::cluster_server::{self, Cluster};
 use detcd_api::etcdserverpb::kv_server;
 use detcd_api::etcdserverpb::lease_server::{self, Lease};
 use detcd_api::etcdserverpb::maintenance_server::{self, Maintenance};
-use detcd_api::etcdserverpb::response_op::Response::{ResponseDeleteRange, ResponseTxn};
 use detcd_api::etcdserverpb::watch_server::{self, Watch};
 use detcd_api::health::health_server::{self, Health};
 use detcd_api::v3electionpb::election_server::{self, Election};
@@ -22,7 +21,6 @@ use futures_util::TryFutureExt;
 use tonic::Response;
 
 use super::kv::KvService;
-use super::txn_reply::TxnReply;
 
 /// The full name of a service, and its methods.
 type Service = (&'static str, Methods);
@@ -42,23 +40,15 @@ impl Services {
 
 pub(super) fn kv<R: Runtime>(service: KvService<R>) -> Service {
     let kv = &Arc::new(service);
-    let methods =
-        Methods::default()
-            .unary("Range", kv, |kv, request| Box::pin(kv.range(request, Delivery::InParts)))
-            .server_streaming("RangeStream", kv, |kv, request| Box::pin(kv.range_stream(request)))
-            .unary("Put", kv, |kv, request| Box::pin(kv.put(request)))
-            .unary("DeleteRange", kv, |kv, request| {
-                Box::pin(kv.delete_range(request).map_ok(|(it, rows)| {
-                    Response::new(TxnReply::new(ResponseDeleteRange(it), rows))
-                }))
-            })
-            .unary("Txn", kv, |kv, request| {
-                Box::pin(
-                    kv.txn(request)
-                        .map_ok(|(it, rows)| Response::new(TxnReply::new(ResponseTxn(it), rows))),
-                )
-            })
-            .unary("Compact", kv, |kv, request| Box::pin(kv.compact(request)));
+    let methods = Methods::default()
+        .unary("Range", kv, |kv, request| Box::pin(kv.range(request, Delivery::InParts)))
+        .server_streaming("RangeStream", kv, |kv, request| Box::pin(kv.range_stream(request)))
+        .unary("Put", kv, |kv, request| Box::pin(kv.put(request)))
+        .unary("DeleteRange", kv, |kv, request| {
+            Box::pin(kv.delete_range(request).map_ok(Response::new))
+        })
+        .unary("Txn", kv, |kv, request| Box::pin(kv.txn(request).map_ok(Response::new)))
+        .unary("Compact", kv, |kv, request| Box::pin(kv.compact(request)));
     (kv_server::SERVICE_NAME, methods)
 }
 

@@ -1,6 +1,7 @@
 //! Encodes the response to a transaction or a deletion in parts, so that its values are in memory only once.
 
 use std::collections::VecDeque;
+use std::task::{Context, Poll};
 
 use detcd_api::etcdserverpb::response_op::Response;
 use detcd_api::etcdserverpb::{DeleteRangeResponse, RangeResponse, ResponseOp, TxnResponse};
@@ -8,12 +9,18 @@ use detcd_api::mvccpb::KeyValue;
 use detcd_budget::Charge;
 use detcd_transport::Reply;
 use prost::Message;
+use tonic::Status;
 
-use super::range_reply::{KVS, PART_BYTES, begin_field};
+use super::range_reply::{KVS, PART_BYTES, PREV_KVS, RangeReply, begin_field, field_len};
 
-/// The numbers of the lists in `DeleteRangeResponse` and `TxnResponse`.
-const PREV_KVS: u32 = 3;
+/// The number of the field `responses` in `TxnResponse`.
 const RESPONSES: u32 = 3;
+
+/// The last fields of the response to a deletion, or to the operation at `position` of a transaction.
+pub(super) struct List {
+    pub(super) position: usize,
+    pub(super) fields: RangeReply,
+}
 
 pub(super) struct TxnReply {
     /// A small response, which needs no pieces.
@@ -31,6 +38,10 @@ enum Piece {
     /// The elements of the list with this number.
     KeyValues(u32, std::vec::IntoIter<KeyValue>),
     Operations(std::vec::IntoIter<ResponseOp>),
+    /// The number and the size of a field whose content follows.
+    Begin(u32, usize),
+    /// The fields of a [`List`], and their unsent bytes.
+    List(Box<RangeReply>, usize),
 }
 
 impl TxnReply {
@@ -58,6 +69,39 @@ impl TxnReply {
         };
         reply.split(response);
         reply
+    }
+
+    pub(super) fn with_list(mut response: Response, mut rows: Charge, list: List) -> Self {
+        let (mut size, listed) = (field_and_size(&response).1, list.fields.size());
+        rows.set(rows.bytes().max(size));
+        let fields = (listed > 0).then(|| Piece::List(Box::new(list.fields), listed));
+        let mut pieces = VecDeque::new();
+        if let Response::ResponseTxn(TxnResponse { responses, .. }) = &mut response {
+            let mut later = responses.split_off(list.position).into_iter();
+            let own = later.next().and_then(|it| it.response).expect("the list has an operation");
+            let (field, bare) = field_and_size(&own);
+            let whole = field_len(field, bare + listed);
+            size += field_len(RESPONSES, whole) - field_len(RESPONSES, field_len(field, bare));
+            pieces.extend([Piece::Begin(RESPONSES, whole), Piece::Begin(field, bare + listed)]);
+            pieces.push_back(Piece::Fields(own));
+            pieces.extend(fields.into_iter().chain([Piece::Operations(later)]));
+        } else {
+            size += listed;
+            pieces.extend(fields);
+        }
+        let unsent_bytes = size + rows.bytes();
+        let mut reply = Self { whole: None, pieces, size, unsent_bytes, rows };
+        reply.split(response);
+        reply
+    }
+
+    /// The response for a caller inside the member.
+    pub(super) fn decoded<M: Message + Default>(mut self) -> M {
+        let mut bytes = Vec::with_capacity(self.size);
+        while bytes.len() < self.size {
+            self.append_part(&mut bytes);
+        }
+        M::decode(&bytes[..]).expect("this member has encoded the response")
     }
 
     /// Puts the pieces of `response` before all others.
@@ -90,7 +134,15 @@ impl Reply for TxnReply {
     }
 
     fn part_size(&self) -> usize {
-        if self.size < PART_BYTES { usize::MAX } else { PART_BYTES }
+        if self.whole.is_some() { usize::MAX } else { PART_BYTES }
+    }
+
+    fn poll_part(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Status>> {
+        let polled = self.pieces.iter_mut().find_map(|piece| match piece {
+            Piece::List(fields, _) => Some(fields.poll_part(context)),
+            _ => None,
+        });
+        polled.unwrap_or(Poll::Ready(Ok(())))
     }
 
     fn append_part(&mut self, buffer: &mut Vec<u8>) {
@@ -104,6 +156,15 @@ impl Reply for TxnReply {
         {
             match piece {
                 Piece::Fields(response) => encode(&response, buffer),
+                Piece::Begin(field, size) => begin_field(field, size, buffer),
+                Piece::List(mut fields, unsent) => {
+                    let end = buffer.len() + unsent;
+                    fields.append_part(buffer);
+                    if buffer.len() < end {
+                        self.pieces.push_front(Piece::List(fields, end - buffer.len()));
+                        break;
+                    }
+                }
                 Piece::KeyValues(field, mut list) => {
                     let Some(kv) = list.next() else { continue };
                     self.pieces.push_front(Piece::KeyValues(field, list));

@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed test panics")]
 
+use std::cmp::Ordering::{Greater, Less};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -154,6 +155,55 @@ fn large_writes_reads_and_events_wait_for_each_other() {
     }
 }
 
+/// A transaction with one list of twice the budget, among small operations on the same keys.
+async fn large_list(cluster: Cluster, host: ClientHost) {
+    use response_op::Response::{ResponseDeleteRange, ResponseRange};
+    let client = connect(&host).await;
+    let mut data = Data::write(&client, "data", 2 * BUDGET_BYTES).await;
+    R::sleep(SECOND).await;
+    let before = cluster.host(1).take_usage().unwrap().live_bytes;
+    let RangeRequest { key, range_end, .. } = data.range.clone();
+    let deletion = DeleteRangeRequest { key, range_end, prev_kv: true };
+    let get = RequestOp::from(RangeRequest::key(data.pairs[0].0.clone()));
+    for is_last in [false, false, false, true] {
+        if is_last && pick(&[false, true]) {
+            data.expect(client.kv().delete_range(deletion).await.unwrap().into_inner().prev_kvs);
+            break;
+        }
+        let mut branch = vec![get.clone(); pick(&[0, 1, 2])];
+        let removal = DeleteRangeRequest::key(data.pairs.last().unwrap().0.clone());
+        let order = if is_last { None } else { pick(&[None, Some(Less), Some(Greater)]) };
+        if order == Some(Less) {
+            branch.push(removal.clone().into());
+            data.pairs.pop();
+        }
+        let position = branch.len();
+        branch.push(if is_last { deletion.clone().into() } else { data.range.clone().into() });
+        branch.push(if order == Some(Greater) { removal.into() } else { get.clone() });
+        let compare = vec![Compare::created_at("absent", pick(&[0, 1]))];
+        let txn = TxnRequest { compare, success: branch.clone(), failure: branch };
+        let mut responses = client.kv().txn(txn).await.unwrap().into_inner().responses;
+        assert_eq!(responses.len(), position + 2);
+        let (count, kvs) = match responses.remove(position).response {
+            Some(ResponseRange(it)) => (it.count, it.kvs),
+            Some(ResponseDeleteRange(it)) => (it.deleted, it.prev_kvs),
+            other => panic!("{other:?}"),
+        };
+        assert_eq!(count, data.pairs.len() as i64);
+        data.expect(kvs);
+        data.pairs.pop_if(|_| order == Some(Greater));
+    }
+    let held = cluster.host(1).take_usage().unwrap().peak_bytes - before;
+    assert!((held as usize) < 3 * BUDGET_BYTES / 2, "the client takes {held} bytes");
+}
+
+#[test]
+fn a_transaction_or_a_deletion_returns_more_than_the_budget() {
+    for seed in 0..10 {
+        with_small_budget(seed, large_list);
+    }
+}
+
 #[test]
 fn too_many_watchers_wait_for_a_cancellation_and_leave_room_for_calls() {
     with_small_budget(1, |_, host| async move {
@@ -170,7 +220,10 @@ fn too_many_watchers_wait_for_a_cancellation_and_leave_room_for_calls() {
         }
         assert!(watchers > BUDGET_BYTES / (16 << 10), "only {watchers} watchers fit");
         let refusal = client.watch().watch(stream::pending::<WatchRequest>()).await.unwrap_err();
-        assert_eq!(refusal.code(), Code::Unavailable);
+        assert_eq!(
+            (refusal.code(), refusal.message()),
+            (Code::Unavailable, "there is no connection available")
+        );
         Data::write(&client, "data", 250_000).await.read(&client).await;
         let cancel = RequestUnion::CancelRequest(WatchCancelRequest { watch_id: 0 });
         requests.send(WatchRequest { request_union: Some(cancel) }).unwrap();

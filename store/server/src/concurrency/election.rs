@@ -67,7 +67,7 @@ async fn win<R: Runtime>(
         success: vec![put(key.clone(), value.clone(), lease)],
         failure: vec![RangeRequest::key(key.clone()).into()],
     };
-    let entered = client.txn(txn).await?;
+    let entered = client.enter(txn, gone).await?;
     let own = found(&entered, 0).filter(|_| !entered.succeeded);
     let rev = own.map_or_else(|| revision(&entered), |own| own.create_revision);
     let leader = LeaderKey { name, key, rev, lease };

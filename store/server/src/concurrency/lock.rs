@@ -49,7 +49,7 @@ async fn acquire<R: Runtime>(
         success: vec![put(key.clone(), Bytes::new(), lease), owner.clone()],
         failure: vec![RangeRequest::key(key.clone()).into(), owner],
     };
-    let entered = client.txn(txn).await?;
+    let entered = client.enter(txn, gone).await?;
     let own_revision = match found(&entered, 0) {
         Some(own) if !entered.succeeded => own.create_revision,
         _ => revision(&entered),

@@ -28,6 +28,7 @@ use detcd_runtime::stop::Stop;
 use detcd_runtime::tasks::Tasks;
 use detcd_state::Delivery;
 use detcd_watch::WatchService;
+use openraft_rt::Select2;
 use tokio::sync::oneshot;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
@@ -87,12 +88,30 @@ impl<R: Runtime> Client<R> {
     }
 
     async fn txn(&self, txn: TxnRequest) -> Result<TxnResponse, Status> {
-        Ok(self.kv.txn(self.request(txn)).await?.0)
+        Ok(self.kv.txn(self.request(txn)).await?.decoded())
+    }
+
+    /// Creates the caller's key, unless the caller leaves before there is a leader. A write that a leader may have
+    /// received is awaited, because its key needs a cleanup.
+    async fn enter(&self, txn: TxnRequest, gone: &Stop) -> Result<TxnResponse, Status> {
+        let cancelled = async {
+            while self.replica.present_leader().is_none() {
+                if gone.is_stopped() {
+                    return;
+                }
+                _ = R::timeout(self.replica.heartbeat(), gone.stopped()).await;
+            }
+            std::future::pending().await
+        };
+        match R::select2(Box::pin(self.txn(txn)), Box::pin(cancelled)).await {
+            Select2::First(entered) => entered,
+            Select2::Second(()) => Err(Error::NoLeader.into()),
+        }
     }
 
     async fn delete(&self, key: Bytes) -> Result<DeleteRangeResponse, Status> {
         let delete = DeleteRangeRequest::key(key);
-        Ok(self.kv.delete_range(self.request(delete)).await?.0)
+        Ok(self.kv.delete_range(self.request(delete)).await?.decoded())
     }
 
     /// Runs a call to completion, even if the caller disconnects. The [`Stop`] signal notifies the call of the

@@ -154,21 +154,19 @@ async fn unpaged_reads(mut lab: Lab) -> Checked {
     lab.expect_free_budget().await
 }
 
-/// These requests need all values at once.
+/// A sort by value needs all values at once. Other lists arrive in parts.
 async fn results_beyond_the_budget(client: &Client<Channel>, range: &RangeRequest) -> Checked {
     let sorted = RangeRequest { sort_target: SortTarget::Value.into(), ..range.clone() };
     let txn = |success| TxnRequest { success, ..Default::default() };
     let deletion = DeleteRangeRequest { prev_kv: true, ..DeleteRangeRequest::all() };
     let errors = [
-        answer(client.kv().range(sorted)).await.err(),
+        answer(client.kv().range(sorted.clone())).await.err(),
+        answer(client.kv().txn(txn(vec![sorted.into(), deletion.into()]))).await.err(),
         answer(client.kv().txn(txn(vec![range.clone().into()]))).await.err(),
-        answer(client.kv().txn(txn(vec![deletion.clone().into()]))).await.err(),
-        answer(client.kv().delete_range(deletion)).await.err(),
     ];
     let codes = errors.map(|error| Some(error?.code()));
-    require(codes == [Some(Code::ResourceExhausted); 4], || {
-        format!("oversized results give {codes:?}")
-    })
+    let refused = Some(Code::ResourceExhausted);
+    require(codes == [refused, refused, None], || format!("oversized results give {codes:?}"))
 }
 
 /// A transaction that writes goes through the log, where nothing can refuse it.
