@@ -104,6 +104,7 @@ impl<R: Runtime> Replica<R> {
     }
 
     async fn reconfigure_until_done(&self, change: &Change) -> Result<u64, MembershipError> {
+        let is_new = !self.shows(change);
         let changing = self.inner.leadership.ask_leader(Idempotent::No, |leader| async move {
             let changed = match leader {
                 Leader::This => self.inner.reconfigurer.change(change.clone()).await,
@@ -115,7 +116,37 @@ impl<R: Runtime> Replica<R> {
                 Err(ChangeError::Local(error)) => Err(error),
             }
         });
-        Ok(changing.await??)
+        match changing.await {
+            Err(Unavailable::LeaderChanged) if is_new => Ok(self.under_next_leader(change).await?),
+            changed => Ok(changed??),
+        }
+    }
+
+    /// Returns the applied index if the next leader completes the change.
+    async fn under_next_leader(&self, change: &Change) -> Result<u64, Unavailable> {
+        self.read_barrier().await.map_err(|_| Unavailable::LeaderChanged)?;
+        // Leaving joint consensus takes another entry.
+        let completed = R::timeout(self.config().election_timeout(), async {
+            while !self.shows(change) {
+                R::sleep(self.heartbeat()).await;
+            }
+        });
+        completed.await.map_err(|_| Unavailable::LeaderChanged)?;
+        Ok(self.inner.state.applied_index())
+    }
+
+    fn shows(&self, change: &Change) -> bool {
+        let member = |id: &u64| self.members().into_iter().find(|it| it.id == *id);
+        match change {
+            Change::Add { id, is_learner, .. } => {
+                member(id).is_some_and(|it| it.is_learner == *is_learner)
+            }
+            Change::Remove(id) => member(id).is_none(),
+            Change::Update { id, peer_urls } => {
+                member(id).is_some_and(|it| it.peer_urls == *peer_urls)
+            }
+            Change::Promote(id) => member(id).is_some_and(|it| !it.is_learner),
+        }
     }
 
     /// Describes the cluster to a peer or to a joining member.

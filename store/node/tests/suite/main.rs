@@ -1,6 +1,7 @@
 //! Tests of several parts of a member together, in a simulated cluster.
 
 mod compaction;
+mod lost_leader;
 mod memory_budget;
 mod row_cache;
 mod watchers;
