@@ -43,8 +43,10 @@ impl CorsPolicy {
     pub(super) fn trusts_cookies<B>(&self, request: &Request<B>) -> bool {
         let Some(origin) = request.headers().get(header::ORIGIN) else { return true };
         let host = request.headers().get(header::HOST);
+        let is_plain = request.extensions().get::<detcd_transport::Secured>().is_none();
         let is_own = |page: Uri| {
-            page.authority().zip(host).is_some_and(|(page, host)| host == page.as_str())
+            (is_plain || page.scheme_str() == Some("https"))
+                && page.authority().zip(host).is_some_and(|(page, host)| host == page.as_str())
         };
         self.origins.iter().any(|it| it == origin)
             || Uri::try_from(origin.as_bytes()).is_ok_and(is_own)

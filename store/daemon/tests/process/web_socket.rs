@@ -1,9 +1,11 @@
 //! Tests the JSON gateway over web sockets (J15).
 
-use std::io::{Read as _, Write as _};
+use std::io::Read as _;
 use std::net::TcpStream;
 
-use detcd_api::etcdserverpb::{AuthenticateRequest, PutRequest};
+use detcd_api::etcdserverpb::{AuthenticateRequest, PutRequest, RangeRequest};
+use tokio_tungstenite::tungstenite::protocol::frame::Frame;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::protocol::{Message, Role, WebSocket};
 
 use super::connections::{enable_auth, serving};
@@ -55,12 +57,34 @@ async fn an_allowed_page_writes_and_watches_with_its_token() {
     assert!(watch.read().unwrap().to_string().contains(r#""value":"dg==""#));
     assert!(ask(&mut watch, r#"{"cancel_request":{}}"#).contains(r#""canceled":true"#));
 
-    // Send only the header of a 1 MiB text frame. The member must reject that size and advise the client to use POST.
-    watch.get_mut().write_all(&[0x81, 0xff, 0, 0, 0, 0, 0, 0x10, 0, 0, 0, 0, 0, 0]).unwrap();
-    assert!(watch.read().unwrap().to_string().ends_with("with POST"));
+    watch.close(None).unwrap();
+    assert!(watch.read().unwrap().is_close());
 
     let (head, _) = open(&member, "/v3/watch", "origin: http://b.example\r\n");
     assert!(head.starts_with("HTTP/1.1 403"), "{head}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_large_put_arrives_in_frames_of_any_size_with_pings_between_them() {
+    let (member, client) = serving(&[]).await;
+    for frame_bytes in (0..8).map(|power| 7usize.pow(power)) {
+        let repeats = (20 * frame_bytes).min(400_000);
+        let put = format!(r#"{{"key":"aw==","value":"{}"}}"#, "YWJj".repeat(repeats));
+        let ((_, mut socket), mut kind) = (open(&member, "/v3/kv/put", ""), Data::Text);
+        socket.get_ref().set_nodelay(true).unwrap();
+        for chunk in put.as_bytes().chunks(frame_bytes) {
+            socket
+                .send(Message::Frame(Frame::message(chunk.to_vec(), OpCode::Data(kind), false)))
+                .unwrap();
+            socket.send(Message::Ping("hello".into())).unwrap();
+            assert_eq!(socket.read().unwrap(), Message::Pong("hello".into()));
+            kind = Data::Continue;
+        }
+        socket.send(Message::Frame(Frame::message("", OpCode::Data(kind), true))).unwrap();
+        assert!(socket.read().unwrap().to_string().contains("revision"));
+        let stored = client.kv().range(RangeRequest::key("k")).await.unwrap().into_inner();
+        assert!(stored.kvs[0].value == "abc".repeat(repeats));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

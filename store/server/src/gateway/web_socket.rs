@@ -1,7 +1,9 @@
 //! Serves the gateway over a web socket, for browsers.
 //!
 //! The client's messages become the body of an ordinary gateway request. Each line of the response becomes a message.
+//! Only the frames come from tungstenite. Its sockets would buffer whole messages, outside of the memory budget.
 
+use std::io::{self, Cursor};
 use std::pin::Pin;
 
 use axum::http::header::{self, HeaderValue};
@@ -9,23 +11,20 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method as Verb, Request, Response, StatusCode};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use bytes::Bytes;
+use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use detcd_transport::AfterUpgrade;
-use futures_util::future::{BoxFuture, Either, select};
-use futures_util::stream::{SplitSink, SplitStream};
-use futures_util::{SinkExt as _, StreamExt as _};
+use futures_util::StreamExt as _;
+use futures_util::future::{BoxFuture, select};
 use http_body::Frame;
 use http_body_util::{BodyExt as _, StreamBody};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use sha1::{Digest as _, Sha1};
-use tokio::sync::mpsc;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf};
+use tokio::sync::{Mutex, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
-use tokio_tungstenite::WebSocketStream;
-use tokio_tungstenite::tungstenite::protocol::frame::Frame as SocketFrame;
-use tokio_tungstenite::tungstenite::protocol::frame::coding::{CloseCode, Data, OpCode};
-use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
-use tokio_tungstenite::tungstenite::{Error, Message};
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{Control, Data, OpCode};
+use tokio_tungstenite::tungstenite::protocol::frame::{Frame as SocketFrame, FrameHeader};
 use tonic::Status;
 use tonic::body::Body;
 
@@ -33,15 +32,14 @@ use super::methods;
 
 /// The fixed GUID that the handshake appends to the client's key (RFC 6455).
 const KEY_SUFFIX: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
-/// Size of each socket's read buffer. tungstenite's default of 128 KiB is too much for thousands of idle watches.
+/// Thousands of idle watches may each have this buffer.
 const READ_BUFFER_BYTES: usize = 4 << 10;
-/// Maximum size of a client's message. It must be small, because tungstenite buffers each whole message, and that
-/// buffer does not count against the gateway's memory budget.
-const REQUEST_BYTES_MAX: usize = 64 << 10;
-/// tungstenite also keeps a buffer for the largest frame that it has sent.
+/// A frame is copied before it is sent.
 const FRAME_BYTES_MAX: usize = 16 << 10;
+/// The limit of RFC 6455 for a ping, a pong or a close.
+const CONTROL_BYTES_MAX: u64 = 125;
 
-type Socket = WebSocketStream<TokioIo<Upgraded>>;
+type Socket = TokioIo<Upgraded>;
 /// Answers an ordinary gateway request.
 pub(crate) type Answer =
     Box<dyn FnOnce(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send>;
@@ -67,16 +65,10 @@ pub(crate) fn accept(mut request: Request<Body>, answer: Answer) -> Response<Bod
         head.headers.entry(header::AUTHORIZATION).or_insert(token);
     }
     head.method = Verb::POST;
-    let bytes_max = Some(REQUEST_BYTES_MAX);
-    let limits = WebSocketConfig::default()
-        .read_buffer_size(READ_BUFFER_BYTES)
-        .max_frame_size(bytes_max)
-        .max_message_size(bytes_max);
     if let Some(after_upgrade) = head.extensions.remove::<AfterUpgrade>() {
         after_upgrade.run(Box::pin(async move {
             let Ok(stream) = upgrade.await else { return };
-            let socket = Socket::from_raw_socket(TokioIo::new(stream), Role::Server, Some(limits));
-            serve(socket.await, head, answer).await;
+            serve(TokioIo::new(stream), head, answer).await;
         }));
     }
     response
@@ -108,40 +100,105 @@ fn cookie_token(headers: &HeaderMap) -> Option<HeaderValue> {
 
 /// Runs until the response ends or the client closes the socket.
 async fn serve(socket: Socket, head: Parts, answer: Answer) {
-    let (mut sink, stream) = socket.split();
-    let (sender, messages) = mpsc::channel(1);
+    let (reader, writer) = tokio::io::split(socket);
+    let sink = Sink(Mutex::new((writer, BytesMut::new())));
+    let (sender, parts) = mpsc::channel(1);
     let takes_stream = methods::find(head.uri.path()).is_some_and(|method| method.takes_stream());
-    let messages = ReceiverStream::new(messages).take(if takes_stream { usize::MAX } else { 1 });
-    let body = StreamBody::new(messages.map(|data| Ok::<_, Status>(Frame::data(data))));
+    let body =
+        StreamBody::new(ReceiverStream::new(parts).map(|it| Ok::<_, Status>(Frame::data(it))));
     let response = answer(Request::from_parts(head, Body::new(body)));
-    let sending = async { send(response.await.into_body(), &mut sink).await };
-    let is_too_large = matches!(
-        select(Box::pin(sending), Box::pin(receive(stream, &sender))).await,
-        Either::Right((Err(Error::Capacity(_)), _))
-    );
-    let reason = is_too_large.then(|| CloseFrame {
-        code: CloseCode::Size,
-        reason: format!("send requests above {REQUEST_BYTES_MAX} bytes with POST").into(),
-    });
-    // Ignore errors, because the client may already have disconnected.
-    let _ = sink.send(Message::Close(reason)).await;
-    let _ = sink.close().await;
+    let sending = async {
+        send(response.await.into_body(), &sink).await;
+        None
+    };
+    let source = Source { reader, buffer: BytesMut::new() };
+    let receiving = receive(source, (sender, takes_stream), &sink);
+    let reason = select(Box::pin(sending), Box::pin(receiving)).await.factor_first().0;
+    let header = FrameHeader { opcode: OpCode::Control(Control::Close), ..FrameHeader::default() };
+    // The client may already have disconnected.
+    _ = sink.send(SocketFrame::from_payload(header, reason.unwrap_or_default())).await;
+    _ = sink.0.into_inner().0.shutdown().await;
 }
 
-async fn receive(
-    mut stream: SplitStream<Socket>,
-    messages: &mpsc::Sender<Bytes>,
-) -> Result<(), Error> {
-    while let Some(message) = stream.next().await.transpose()? {
-        if message.is_text() || message.is_binary() {
-            // Sending fails if the method takes only one request and has received it. Later messages are then dropped.
-            let _ = messages.send(message.into_data()).await;
+/// The writer, and the bytes that a cancelled write has left.
+struct Sink(Mutex<(WriteHalf<Socket>, BytesMut)>);
+
+impl Sink {
+    async fn send(&self, frame: SocketFrame) -> io::Result<()> {
+        let (writer, unsent) = &mut *self.0.lock().await;
+        frame.format(&mut unsent.writer()).map_err(io::Error::other)?;
+        writer.write_all_buf(unsent).await?;
+        *unsent = BytesMut::new();
+        writer.flush().await
+    }
+}
+
+struct Source {
+    reader: ReadHalf<Socket>,
+    buffer: BytesMut,
+}
+
+impl Source {
+    async fn fill(&mut self) -> Option<()> {
+        self.buffer.reserve(READ_BUFFER_BYTES);
+        (self.reader.read_buf(&mut self.buffer).await.ok()? > 0).then_some(())
+    }
+
+    /// The next header, and the length of its payload.
+    async fn header(&mut self) -> Option<(FrameHeader, u64)> {
+        loop {
+            let mut cursor = Cursor::new(&self.buffer);
+            if let Some(header) = FrameHeader::parse(&mut cursor).ok()? {
+                self.buffer.advance(cursor.position() as usize);
+                return Some(header);
+            }
+            self.fill().await?;
         }
     }
-    Ok(())
+
+    /// The next part of a payload. Only the last part has a length that is no multiple of the mask's.
+    async fn part(&mut self, unread: &mut u64, mask: [u8; 4]) -> Option<Bytes> {
+        let len = (*unread).min(READ_BUFFER_BYTES as u64) as usize;
+        while self.buffer.len() < len {
+            self.fill().await?;
+        }
+        *unread -= len as u64;
+        let masked = self.buffer.split_to(len);
+        Some(masked.iter().zip(mask.iter().cycle()).map(|(byte, mask)| byte ^ mask).collect())
+    }
 }
 
-async fn send(body: Body, sink: &mut SplitSink<Socket, Message>) -> Option<()> {
+/// Returns the payload of the client's close, or `None` if the client leaves or breaks the protocol.
+async fn receive(
+    mut source: Source,
+    (body, takes_stream): (mpsc::Sender<Bytes>, bool),
+    sink: &Sink,
+) -> Option<Bytes> {
+    let mut body = Some(body);
+    loop {
+        let (FrameHeader { opcode, is_final, mask, .. }, mut unread) = source.header().await?;
+        match opcode {
+            OpCode::Data(_) => {
+                while unread > 0 {
+                    let part = source.part(&mut unread, mask?).await?;
+                    if let Some(body) = &body {
+                        // A call that has stopped reading may still answer.
+                        _ = body.send(part).await;
+                    }
+                }
+                body.take_if(|_| is_final && !takes_stream);
+            }
+            OpCode::Control(_) if unread > CONTROL_BYTES_MAX => return None,
+            OpCode::Control(control) => match (control, source.part(&mut unread, mask?).await?) {
+                (Control::Ping, payload) => sink.send(SocketFrame::pong(payload)).await.ok()?,
+                (Control::Close, payload) => return Some(payload),
+                (Control::Pong | Control::Reserved(_), _) => {}
+            },
+        }
+    }
+}
+
+async fn send(body: Body, sink: &Sink) -> Option<()> {
     let (mut parts, mut kind) = (body.into_data_stream().peekable(), Data::Text);
     while let Some(Ok(mut part)) = parts.next().await {
         // Each message of a stream is a line. Any other response is one message, which may come in parts.
@@ -150,14 +207,14 @@ async fn send(body: Body, sink: &mut SplitSink<Socket, Message>) -> Option<()> {
         while part.len() > FRAME_BYTES_MAX {
             let frame =
                 SocketFrame::message(part.split_to(FRAME_BYTES_MAX), OpCode::Data(kind), false);
-            sink.send(Message::Frame(frame)).await.ok()?;
+            sink.send(frame).await.ok()?;
             kind = Data::Continue;
         }
         // This frees the part's charge, for which the producer of the next part may be waiting.
         part = Bytes::copy_from_slice(&part);
         let is_last = is_line || Pin::new(&mut parts).peek().await.is_none();
         let frame = SocketFrame::message(part, OpCode::Data(kind), is_last);
-        sink.send(Message::Frame(frame)).await.ok()?;
+        sink.send(frame).await.ok()?;
         kind = if is_last { Data::Text } else { Data::Continue };
     }
     Some(())
