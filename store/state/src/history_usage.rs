@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use detcd_budget::Account;
-use detcd_machine::{Revision, Row};
+use detcd_machine::{EventKind, Revision, Row};
 use detcd_runtime::Runtime;
 use detcd_watch::HistoryError;
 
@@ -21,6 +21,8 @@ pub struct HistoryUsage {
     /// The events up to this revision are in `periods` or in `unread`.
     revision: i64,
     unread: Vec<Revision>,
+    /// The size of the deletions that have superseded the `unread` rows.
+    tombstone_bytes: u64,
     /// The last revision of each period, and the bytes that its events have superseded.
     periods: VecDeque<(i64, u64)>,
 }
@@ -47,9 +49,12 @@ impl HistoryUsage {
             match state.events(self.revision + 1, last, sizes.chunk_rows, sizes.chunk_bytes).await {
                 Ok(batch) => {
                     let events = batch.revisions.into_iter().flat_map(|(_, events)| events);
-                    self.unread.extend(
-                        events.filter(|it| is_counted(&it.kv.key)).filter_map(|it| it.prev),
-                    );
+                    for event in events.filter(|it| is_counted(&it.kv.key)) {
+                        self.unread.extend(event.prev);
+                        if event.kind == EventKind::Delete {
+                            self.tombstone_bytes += ROW_BYTES + event.kv.key.len() as u64;
+                        }
+                    }
                     self.unread.sort_unstable();
                     self.revision = batch.through;
                 }
@@ -71,7 +76,8 @@ impl HistoryUsage {
         let full = self.sum() / PERIOD_DIVISOR;
         let begun = self.periods.back().map(|(_, bytes)| *bytes).filter(|bytes| *bytes < full);
         self.periods.truncate(self.periods.len() - usize::from(begun.is_some()));
-        self.periods.push_back((self.revision, rows.values().map(size).chain(begun).sum()));
+        let bytes: u64 = rows.values().map(size).chain(begun).sum();
+        self.periods.push_back((self.revision, bytes + std::mem::take(&mut self.tombstone_bytes)));
         Ok(())
     }
 

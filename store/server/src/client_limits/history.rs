@@ -1,6 +1,7 @@
 //! Keeps the history of one prefix or user smaller than the free part of the quota, so that it never fills the database.
 
 use detcd_config::LimitSubject;
+use detcd_machine::AlarmKind;
 use detcd_replica::Replica;
 use detcd_runtime::Runtime;
 use detcd_state::{HistoryUsage, ReadError};
@@ -21,8 +22,10 @@ impl History {
     ) -> Result<bool, ReadError> {
         let state = replica.state();
         let fits = |history: u64| history + written < replica.free_bytes().saturating_sub(written);
-        // Nothing is read while half of the quota is free.
-        if fits(state.storage().used_bytes()) {
+        // Nothing is read while half of the quota is free. Under NOSPACE, the client must get that error.
+        if fits(state.storage().used_bytes())
+            || replica.alarms().iter().any(|it| it.kind == AlarmKind::NoSpace)
+        {
             return Ok(true);
         }
         let (ranges, usage) = &mut *self.0.lock().await;
