@@ -18,7 +18,8 @@ use crate::{Disk, WAL_PREFIX};
 
 /// How the names of a database's files begin, and those of the markers that stand in for it.
 const DATABASE_PREFIXES: [&str; 5] = ["state.", "state-", "repair-", "takeover", "undo"];
-/// Holds the path of `--wal-dir`, for tools that lack this flag.
+/// Holds the path of `--wal-dir`, for tools that lack this flag. The path follows the file's own inode, because a copy
+/// of the directory must not lead to the log of the original.
 const LOG_PLACE: &str = "wal/place";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,14 +99,20 @@ impl MemberFolders {
             Some(place) => {
                 let mut file = open_file(&fs::File::open(&self.member)?, LOG_PLACE, true)?;
                 file.set_len(0)?;
-                io::Write::write_all(&mut file, &place.into_os_string().into_vec())
+                let inode = format!("{} ", file.metadata()?.ino()).into_bytes();
+                io::Write::write_all(
+                    &mut file,
+                    &[inode, place.into_os_string().into_vec()].concat(),
+                )
             }
         }
     }
 
     /// The `--wal-dir` of the member's last start.
     pub fn recorded_log_place(member: &Path) -> Option<PathBuf> {
-        Some(OsString::from_vec(fs::read(member.join(LOG_PLACE)).ok()?).into())
+        let file = member.join(LOG_PLACE);
+        let (inode, record) = (format!("{} ", file.metadata().ok()?.ino()), fs::read(file).ok()?);
+        Some(OsString::from_vec(record.strip_prefix(inode.as_bytes())?.to_vec()).into())
     }
 
     /// Removes the locks and the record of the log's place, as far as possible. They do no harm if they stay.
@@ -199,4 +206,25 @@ pub fn is_own_disk(path: &Path) -> bool {
     }
     let device = |path: &Path| path.metadata().map(|it| it.dev()).ok();
     path.is_symlink() || (path.is_dir() && device(path) != path.parent().and_then(device))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_does_not_know_the_log_of_its_original() {
+        let root = tempfile::tempdir().unwrap();
+        let [original, copy, log] =
+            ["original", "copy", "log"].map(|it| real(root.path()).join(it));
+        for member in [&original, &copy] {
+            fs::create_dir_all(member.join(WAL)).unwrap();
+        }
+        MemberFolders::find(&original, Some(&log)).unwrap().record_log_place().unwrap();
+        fs::copy(original.join(LOG_PLACE), copy.join(LOG_PLACE)).unwrap();
+        assert_eq!(
+            [original, copy].map(|it| MemberFolders::recorded_log_place(&it)),
+            [Some(log), None]
+        );
+    }
 }
