@@ -9,8 +9,8 @@ use detcd_wal as wal;
 use openraft::vote::leader_id_std::LeaderId;
 use prost::Message as _;
 
-/// Sets the log aside, and begins one after the database's last entry. The member must be alone in its cluster, because
-/// it forgets its votes.
+/// Sets the log aside, and begins one after the database's last entry. The member must be the only voter, because it
+/// forgets its votes. After a crash in between, the next start refuses the log, and the database can be restored.
 pub async fn replace<R: Runtime>(
     disk: Arc<dyn Disk>,
     owner: wal::Identity,

@@ -24,7 +24,7 @@ pub(super) struct Shared {
     /// Every change holds this lock for reading. So its writer sees the files as a crash would leave them.
     pub(super) changes: RwLock<()>,
     pub(super) files: Mutex<BTreeMap<String, Weak<GuardedFile>>>,
-    /// The empty files that speak against the member's data. They are closed, but must return with that data.
+    /// The files whose names speak against the member's data. They are closed, but must return with that data.
     pub(super) findings: Mutex<BTreeSet<String>>,
     pub(super) loss: Mutex<Option<Loss>>,
     pub(super) has_cut_database: AtomicBool,
@@ -49,11 +49,15 @@ fn read<T>(lock: &RwLock<T>) -> RwLockReadGuard<'_, T> {
     lock.read().unwrap_or_else(PoisonError::into_inner)
 }
 
+fn is_finding(name: &str) -> bool {
+    evidence::owns(name) || name == wal::TORN_TAIL
+}
+
 impl GuardedDisk {
     pub(crate) fn new(folders: LockedFolders, data_dir: PathBuf) -> Self {
         let names = folders.disk().list().unwrap_or_default();
         Self(Arc::new(Shared {
-            findings: Mutex::new(names.into_iter().filter(|it| evidence::owns(it)).collect()),
+            findings: Mutex::new(names.into_iter().filter(|it| is_finding(it)).collect()),
             folders,
             data_dir: std::path::absolute(&data_dir).unwrap_or(data_dir),
             changes: RwLock::default(),
@@ -111,7 +115,7 @@ impl Disk for GuardedDisk {
                 return Ok(known);
             }
             let file = disk.open(name, create)?;
-            lock(&self.0.findings).extend(evidence::owns(name).then(|| name.to_owned()));
+            lock(&self.0.findings).extend(is_finding(name).then(|| name.to_owned()));
             let inode = self.0.folders.place_of(name).inode(name)?.unwrap_or_default();
             let file = Arc::new(GuardedFile {
                 disk: self.clone(),

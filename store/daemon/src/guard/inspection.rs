@@ -82,6 +82,7 @@ impl GuardedDisk {
 
     /// What is left may look like a whole log. The next start must not trust it to have all entries and votes.
     pub(super) fn doubt_log(&self) -> io::Result<()> {
+        lock(&self.0.findings).insert(wal::TORN_TAIL.to_owned());
         self.create_marker(wal::TORN_TAIL)
     }
 
@@ -95,12 +96,17 @@ impl GuardedDisk {
         let mut removed = self.open_files();
         removed.retain(|(_, file)| file.is_removed());
         lock(&self.0.findings).iter().try_for_each(|name| self.create_marker(name))?;
-        // This marker stays, because an earlier one may have been removed with the log.
-        if removed.iter().any(|(name, _)| wal::owns(name)) {
-            self.doubt_log()?;
+        let needs_marker = removed.iter().any(|(name, _)| wal::owns(name))
+            && !lock(&self.0.findings).contains(wal::TORN_TAIL);
+        if needs_marker {
+            self.create_marker(wal::TORN_TAIL)?;
         }
         // If a crash interrupts this, the next start notices a log without its beginning, but not one without its end.
-        removed.iter().rev().try_for_each(|(name, file)| self.put_back(name, file))
+        removed.iter().rev().try_for_each(|(name, file)| self.put_back(name, file))?;
+        if needs_marker {
+            self.unguarded().remove(wal::TORN_TAIL)?;
+        }
+        Ok(())
     }
 
     fn put_back(&self, name: &str, file: &GuardedFile) -> io::Result<()> {
@@ -127,6 +133,9 @@ impl GuardedDisk {
         let rescued = new_folder(parent.ok_or(io::ErrorKind::NotFound)?)?;
         let copy = || {
             let folder = DirectoryDisk::open(&rescued.join("member"))?;
+            for name in lock(&self.0.findings).iter() {
+                folder.open(name, true)?;
+            }
             for (name, file) in self.open_files() {
                 save(&file, &folder, &name)?;
             }

@@ -121,7 +121,7 @@ impl Guard {
         let (Loss::Log(_), replica) = (loss, &self.replica) else { return Err(loss.to_string()) };
         let advice = "the database has the applied writes; if no other member serves, restore it \
                       with `detcdutl snapshot restore --skip-hash-check` and the path of state.redb";
-        if replica.members().len() > 1 {
+        if replica.members().iter().any(|it| it.id != replica.member_id() && !it.is_learner) {
             if replica.config().force_new_cluster {
                 return Err(format!("{loss}; start the member without --force-new-cluster"));
             }
