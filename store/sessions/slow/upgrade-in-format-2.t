@@ -24,6 +24,11 @@ With a conversion, a member can go back, also after a repair has raised its gene
   $ crash m2 && goes_back 2 && leads 2
   $ for n in 2 3; do stop m$n && comes_back $n; done
   $ leads 3 && loses_disk 1
+
+Without the conversion, the earlier release refuses the directory, and leaves it usable.
+
+  $ stop m1 && { timeout 20 $old --name m1 2>/dev/null; echo $?; } && comes_back 1
+  1
   $ for n in 1 2 3; do stop m$n && goes_back $n && leads $n; done
   $ loses_disk 1
   $ for n in 2 3; do stop m$n && comes_back $n && leads $n; done
