@@ -17,18 +17,19 @@ use futures_util::future::BoxFuture;
 #[derive(Clone)]
 pub(crate) struct ClientGate {
     addresses: Vec<String>,
+    shares_ports: bool,
     opened: Stop,
     inherited: Arc<Mutex<Vec<TcpListener>>>,
 }
 
 impl ClientGate {
-    pub(crate) fn closed(config: &Config) -> Self {
+    pub(crate) fn closed(config: &Config, shares_ports: bool) -> Self {
         let urls = config.listen_client_urls.iter().filter_map(|url| Url::parse(url).ok());
         // With port 0, a peer URL can look like a client URL, and peers must never wait.
         let peers = config.listen_peer_urls.iter().filter_map(|url| Url::parse(url).ok());
         let peers: Vec<String> = peers.map(|url| url.address()).collect();
         let addresses = urls.map(|url| url.address()).filter(|it| !peers.contains(it)).collect();
-        Self { addresses, opened: Stop::default(), inherited: Arc::default() }
+        Self { addresses, shares_ports, opened: Stop::default(), inherited: Arc::default() }
     }
 
     /// Makes the member use these sockets of its predecessor, with the clients that wait in their backlogs.
@@ -63,6 +64,9 @@ impl Network for ClientGate {
         Box::pin(async move {
             let listener = match self.take_inherited(address).await {
                 Some(listener) => TcpNetwork::adopt(listener)?,
+                None if self.shares_ports && !address.starts_with(UNIX_PREFIX) => {
+                    TcpNetwork::listen_shared(address).await?
+                }
                 None => TcpNetwork.listen(address).await?,
             };
             if !self.addresses.iter().any(|gated| gated == address) {

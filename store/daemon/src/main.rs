@@ -168,7 +168,7 @@ fn live(settings: Settings, log: Log) -> Result<Reason, String> {
 async fn run(settings: Settings, log: Log, mut signal: EndSignal) -> Result<Reason, String> {
     let mut reloads =
         Reloads::listen(log).map_err(|error| format!("cannot handle signals: {error}"))?;
-    let gate = ClientGate::closed(&settings.config);
+    let gate = ClientGate::closed(&settings.config, settings.shares_ports);
     let node = tokio::select! {
         biased;
         signal = signal.received() => return Ok(Reason::Signal(signal)),
@@ -215,7 +215,13 @@ async fn stop(
     (node, mut guard, audit): Running,
     reason: Result<Reason, String>,
 ) -> Result<Reason, String> {
-    let loss = tokio::time::timeout(STOP_LIMIT, guard.last_look()).await.unwrap_or_default();
+    let loss = match reason {
+        Ok(Reason::Signal(_)) => {
+            tokio::time::timeout(STOP_LIMIT, guard.last_look()).await.unwrap_or_default()
+        }
+        // The guard may be waiting for space for files that only this process still has.
+        _ => guard.last_look().await,
+    };
     if reason.is_err() && loss.is_none() {
         return reason;
     }

@@ -179,7 +179,7 @@ pub(super) static FLAGS: &[Flag] = &[
         field!(grpc_keepalive_timeout),
         "Time without an answer to a ping after which the connection is closed.",
     ),
-    Flag("socket-reuse-port", fixed("false", "ports are never shared"), ""),
+    Flag("socket-reuse-port", process("false"), "Let other processes listen on the same ports."),
     Flag("socket-reuse-address", ignored("false"), ""),
     Flag(
         "enable-grpc-gateway",

@@ -349,7 +349,7 @@ fn flags_that_detcd_does_not_need_change_nothing() {
         --pre-vote --enable-v2=false --cluster-active-size=1 --cluster-remove-delay=1 --cluster-sync-interval=1 \
         --config=a --force --max-result-buffer=1 --max-retry-attempts=1 --peer-heartbeat-interval=1 \
         --peer-election-timeout=1 --retry-interval=1 --snapshot -v -vv";
-    let with_warning = "--memory-mlock --socket-reuse-port --pre-vote=false --enable-v2 \
+    let with_warning = "--memory-mlock --pre-vote=false --enable-v2 \
         --experimental-enable-lease-checkpoint=false --experimental-enable-lease-checkpoint-persist=false \
         --experimental-stop-grpc-service-on-defrag";
     for (arguments, warnings) in [(silent, 0), (with_warning, 1)] {

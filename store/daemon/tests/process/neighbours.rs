@@ -1,7 +1,11 @@
-//! Tests members whose files another program removes or cuts short while they run.
+//! Tests members beside other programs, which remove their files, cut them short, or use their ports.
 
 use std::fs;
 use std::path::PathBuf;
+
+use detcd_api::etcdserverpb::MemberAddRequest;
+use detcd_node::runtime::tokio::TcpNetwork;
+use detcd_node::wal;
 
 use super::BINARY;
 use super::connections::{logged, started};
@@ -55,9 +59,11 @@ fn remove(member: &Member, paths: &[PathBuf]) {
 }
 
 fn cut(member: &Member, prefix: &str, len: u64) {
+    send("STOP", member.pid());
     for path in files(member, prefix) {
         fs::File::options().write(true).open(path).unwrap().set_len(len).unwrap();
     }
+    send("CONT", member.pid());
 }
 
 #[tokio::test]
@@ -69,6 +75,7 @@ async fn removed_files_return_and_no_write_fails() {
         remove(&member, &paths);
         write(&member, "c").await;
         member.stop().await;
+        assert!(!member.data_dir.join("member").join(wal::TORN_TAIL).exists());
         assert!(paths.iter().all(|it| it.exists()) && is_marked(&member.data_dir.join("member")));
         member.start();
         expect(&member, &["a", "b", "c"]).await;
@@ -90,6 +97,18 @@ async fn a_lone_member_keeps_all_writes_if_its_log_or_its_manifest_is_cut() {
         member.start();
         expect(&member, &["a", "b", "c"]).await;
     }
+}
+
+#[tokio::test]
+async fn the_only_voter_does_not_wait_for_a_learner_if_its_log_is_cut() {
+    let member = started(&[]);
+    fill(&member).await;
+    let learner =
+        MemberAddRequest { peer_ur_ls: vec!["unix://absent-learner:1".into()], is_learner: true };
+    super::connections::connected(&member).await.cluster().member_add(learner).await.unwrap();
+    cut(&member, "wal-", 0);
+    logged(&member, READY, 3).await;
+    expect(&member, &["a", "b"]).await;
 }
 
 #[tokio::test]
@@ -135,4 +154,14 @@ async fn the_log_keeps_its_suffix_until_all_members_know_format_3() {
     write(member, "b").await;
     assert_eq!(files(member, "wal-0"), [log]);
     assert!(!member.log().contains("another program"), "{}", member.log());
+}
+
+#[tokio::test]
+async fn another_program_can_share_the_port_only_with_the_flag() {
+    for is_shared in [false, true] {
+        let member = started(&[&format!("--socket-reuse-port={is_shared}")]);
+        connected(&member).await;
+        let other = TcpNetwork::listen_shared(&format!("127.0.0.1:{}", member.client_port)).await;
+        assert_eq!(other.is_ok(), is_shared);
+    }
 }

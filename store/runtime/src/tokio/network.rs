@@ -25,6 +25,11 @@ const USER_TIMEOUT: Duration = Duration::from_secs(60);
 pub struct TcpNetwork;
 
 impl TcpNetwork {
+    /// Listens on a TCP address with `SO_REUSEPORT`, so that other processes of the user can do the same.
+    pub async fn listen_shared(address: &str) -> io::Result<Box<dyn Listener>> {
+        Ok(Box::new(BoundTcp { listener: bind(address, Port::Shared).await? }))
+    }
+
     /// Accepts connections on a socket that is already listening.
     pub fn adopt(listener: std::net::TcpListener) -> io::Result<Box<dyn Listener>> {
         listener.set_nonblocking(true)?;
@@ -38,7 +43,7 @@ impl Network for TcpNetwork {
             if let Some(path) = address.strip_prefix(UNIX_PREFIX) {
                 return unix_socket::listen(path).await;
             }
-            let listener = bind(address).await?;
+            let listener = bind(address, Port::Exclusive).await?;
             Ok(Box::new(BoundTcp { listener }) as Box<dyn Listener>)
         })
     }
@@ -77,20 +82,26 @@ impl Network for TcpNetwork {
     }
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Port {
+    Exclusive,
+    Shared,
+}
+
 /// Binds `address`. If its host name has several IP addresses, chooses the one that etcd would.
 ///
 /// A name such as `localhost` can resolve to several addresses. IPv4 is tried first, regardless of the hosts file, so
 /// that IPv4 clients always work. Only `AddrNotAvailable` moves on to the next address. A port in use is an error, so
 /// that the server does not end up on an unexpected address.
-async fn bind(address: &str) -> io::Result<TcpListener> {
+async fn bind(address: &str, port: Port) -> io::Result<TcpListener> {
     let mut missing =
         io::Error::new(io::ErrorKind::NotFound, "the host name resolves to no address");
     for address in ipv4_first(lookup_host(address).await?) {
-        let bound = match bind_every_address(address) {
+        let bound = match bind_every_address(address, port) {
             Ok(Some(listener)) => return Ok(listener),
             // Falls back to a plain bind if the address is not a wildcard, the machine has no IPv6, or the IPv6 port is
             // taken.
-            Ok(None) | Err(_) => bind_one(address),
+            Ok(None) | Err(_) => bind_one(address, port),
         };
         match bound {
             Err(error) if error.kind() == io::ErrorKind::AddrNotAvailable => missing = error,
@@ -100,9 +111,10 @@ async fn bind(address: &str) -> io::Result<TcpListener> {
     Err(missing)
 }
 
-fn bind_one(address: SocketAddr) -> io::Result<TcpListener> {
+fn bind_one(address: SocketAddr, port: Port) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     socket.set_reuseaddr(true)?;
+    socket.set_reuseport(port == Port::Shared)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)
 }
@@ -115,12 +127,13 @@ fn ipv4_first(addresses: impl Iterator<Item = SocketAddr>) -> Vec<SocketAddr> {
 
 /// Binds a wildcard address (`0.0.0.0` or `[::]`) as a dual-stack socket, as Go does. Returns `None` for any other
 /// address.
-fn bind_every_address(address: SocketAddr) -> io::Result<Option<TcpListener>> {
+fn bind_every_address(address: SocketAddr, port: Port) -> io::Result<Option<TcpListener>> {
     if !address.ip().is_unspecified() {
         return Ok(None);
     }
     let socket = TcpSocket::new_v6()?;
     socket.set_reuseaddr(true)?;
+    socket.set_reuseport(port == Port::Shared)?;
     sockopt::set_ipv6_v6only(&socket, false)?;
     socket.bind((Ipv6Addr::UNSPECIFIED, address.port()).into())?;
     socket.listen(BACKLOG).map(Some)
@@ -177,9 +190,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_name_whose_port_is_taken_is_not_bound_elsewhere() {
-        let listener = bind("127.0.0.1:0").await.unwrap();
+        let listener = bind("127.0.0.1:0", Port::Exclusive).await.unwrap();
         let port = listener.local_addr().unwrap().port();
-        let error = bind(&format!("localhost:{port}")).await.unwrap_err();
+        let error = bind(&format!("localhost:{port}"), Port::Exclusive).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
     }
 
@@ -188,7 +201,7 @@ mod tests {
     async fn the_backlog_is_the_maximum_of_the_system() {
         let maximum = std::fs::read_to_string("/proc/sys/net/core/somaxconn").unwrap();
         for address in ["127.0.0.1:0", "0.0.0.0:0"] {
-            let listener = bind(address).await.unwrap();
+            let listener = bind(address, Port::Exclusive).await.unwrap();
             let filter = format!("sport = :{}", listener.local_addr().unwrap().port());
             let listed = std::process::Command::new("ss").args(["-Hltn", &filter]).output();
             let listed = String::from_utf8(listed.expect("ss is installed").stdout).unwrap();
@@ -198,7 +211,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_ipv4_wildcard_address_also_accepts_ipv6() {
-        let listener = bind("0.0.0.0:0").await.unwrap();
+        let listener = bind("0.0.0.0:0", Port::Exclusive).await.unwrap();
         let port = listener.local_addr().unwrap().port();
         TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await.unwrap();
         let has_ipv6 = TcpListener::bind((Ipv6Addr::LOCALHOST, 0)).await.is_ok();
@@ -208,7 +221,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_connection_whose_client_vanished_is_closed_by_the_kernel() {
-        let listener = bind("localhost:0").await.unwrap();
+        let listener = bind("localhost:0", Port::Exclusive).await.unwrap();
         let address = listener.local_addr().unwrap();
         assert_eq!(address.ip(), IpAddr::V4(Ipv4Addr::LOCALHOST));
         let _client = TcpStream::connect(address).await.unwrap();
