@@ -215,13 +215,7 @@ async fn stop(
     (node, mut guard, audit): Running,
     reason: Result<Reason, String>,
 ) -> Result<Reason, String> {
-    let loss = match reason {
-        Ok(Reason::Signal(_)) => {
-            tokio::time::timeout(STOP_LIMIT, guard.last_look()).await.unwrap_or_default()
-        }
-        // The guard may be waiting for space for files that only this process still has.
-        _ => guard.last_look().await,
-    };
+    let loss = guard.last_look(STOP_LIMIT).await;
     if reason.is_err() && loss.is_none() {
         return reason;
     }

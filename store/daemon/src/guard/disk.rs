@@ -71,6 +71,10 @@ impl GuardedDisk {
         self.0.folders.disk()
     }
 
+    pub(super) fn is_saving(&self) -> bool {
+        self.0.changes.try_read().is_err()
+    }
+
     pub(super) fn take_cut_database(&self) -> bool {
         self.0.has_cut_database.swap(false, Ordering::SeqCst)
     }

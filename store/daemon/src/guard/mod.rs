@@ -92,9 +92,21 @@ impl Guard {
         }
     }
 
-    /// Must come before the member closes its files.
-    pub(crate) async fn last_look(&mut self) -> Option<Loss> {
-        let loss = self.look().await;
+    /// Must come before the member closes its files. `limit` does not interrupt the saving of removed files, because
+    /// only this process still has them.
+    pub(crate) async fn last_look(&mut self, limit: Duration) -> Option<Loss> {
+        let disk = self.disk.clone();
+        let hung = async {
+            sleep(limit).await;
+            while disk.is_saving() {
+                sleep(limit).await;
+            }
+        };
+        let loss = tokio::select! {
+            biased;
+            loss = self.look() => loss,
+            () = hung => None,
+        };
         if let Some(mending) = self.mending.take() {
             _ = timeout(MENDING_LIMIT, mending).await;
         }
@@ -134,9 +146,11 @@ impl Guard {
             return Ok(());
         }
         let durable = replica.state().storage().durable().map(|it| it.position);
-        let is_complete = |it: &wal::Position| {
-            self.catching_up.is_finished() && it.index >= replica.state().applied_index()
-        };
+        // A learner may have applied any committed entry.
+        let status = replica.status();
+        let needed =
+            if replica.members().len() > 1 { status.raft_index } else { status.raft_applied_index };
+        let is_complete = |it: &wal::Position| self.catching_up.is_finished() && it.index >= needed;
         let position = durable.filter(is_complete).ok_or(format!("{loss}; {advice}"))?;
         let owner = wal::Identity {
             cluster_id: replica.peers().cluster_id(),
