@@ -19,6 +19,8 @@ const FEW_VALUES: usize = 8;
 pub(super) struct Caller {
     pub(super) by: Requester,
     pub(super) account: Account,
+    /// Whether an earlier attempt of this request has counted towards the rate limits.
+    pub(super) is_counted: bool,
 }
 
 impl Caller {
@@ -32,7 +34,7 @@ impl Caller {
         if let Requester::User { name, .. } = &by {
             account.set_user(name);
         }
-        Ok(Self { by, account })
+        Ok(Self { by, account, is_counted: false })
     }
 
     pub(super) fn read_error(&self, error: RangeError) -> Status {
@@ -68,7 +70,7 @@ impl<R: Runtime> Admission<R> {
             return Ok(Vec::new());
         }
         let request = Txn { success: vec![request()], ..Txn::default() };
-        Box::pin(self.limits.admit(&self.replica, (&caller.by, &caller.account), request)).await
+        Box::pin(self.limits.admit(&self.replica, caller, request)).await
     }
 
     /// Waits until a write of about `bytes` may be proposed.

@@ -200,6 +200,7 @@ impl<R: Runtime> KvService<R> {
         let (bytes, delete) = (request.encoded_len(), convert::delete_range(request));
         let deleted = self.run_deletion(&caller, bytes, delete.clone()).await;
         if is_too_large(&deleted) {
+            let caller = Caller { is_counted: true, ..caller };
             return Box::pin(self.run_large_deletion(&caller, bytes, delete)).await;
         }
         Ok(TxnReply::new(deleted?, caller.account.result()))
@@ -250,10 +251,11 @@ impl<R: Runtime> KvService<R> {
         }
         let caller = Caller::identify(&self.replica, &metadata, extensions).await?;
         let (bytes, cost) = (request.encoded_len(), request_cost::txn(&request));
-        let (call, txn) = (TxnCall { caller, path, bytes, cost, begin }, convert::txn(request));
+        let (mut call, txn) = (TxnCall { caller, path, bytes, cost, begin }, convert::txn(request));
         let copy = has_list(&txn).then(|| txn.clone());
         let reply = match (self.run_txn(&call, txn).await, copy) {
             (ran, Some(txn)) if is_too_large(&ran) => {
+                call.caller.is_counted = true;
                 Box::pin(self.run_large_txn(&call, txn)).await
             }
             (ran, _) => ran.map(|(response, rows)| TxnReply::new(ResponseTxn(response), rows)),
@@ -272,6 +274,12 @@ impl<R: Runtime> KvService<R> {
         let Some(list) = (if response.succeeded { on_success } else { on_failure }) else {
             return Ok(TxnReply::new(ResponseTxn(response), rows));
         };
+        // A connection's other results count twice against a read's room.
+        if call.path != Path::Propose
+            && !caller.account.could_hold(list.held_bytes + 2 * rows.bytes())
+        {
+            return Err(detcd_transport::exceeds_budget());
+        }
         let own = response.responses.get_mut(list.position).and_then(|it| it.response.as_mut());
         let list = list.read(own.ok_or(Error::Timeout)?, replica, caller).await?;
         Ok(TxnReply::with_list(ResponseTxn(response), rows, list))

@@ -19,13 +19,15 @@ use super::error_mapping;
 use super::range_reply::RangeReply;
 use super::txn_reply::List;
 
-/// The read of a list may wait for memory that the rest of its own response holds.
+/// Requests may wait for each other's memory, because each keeps the rest of its response while it reads its list.
 const READ_LIMIT: Duration = Duration::from_secs(120);
 
 /// A list that was taken out of a request.
 pub(super) struct LargeList {
     /// The position of the operation in its branch.
     pub(super) position: usize,
+    /// The memory that a read of the list holds.
+    pub(super) held_bytes: usize,
     range: Range,
 }
 
@@ -38,7 +40,7 @@ pub(super) fn has_list(txn: &Txn) -> bool {
 }
 
 /// The lists that one revision shows. No revision shows the state between two writes of a transaction.
-fn candidates(branch: &[TxnOp]) -> impl Iterator<Item = LargeList> {
+fn candidates(branch: &[TxnOp]) -> impl Iterator<Item = (usize, Range)> {
     let only_read = |ops: &[TxnOp]| ops.iter().all(|op| matches!(op, TxnOp::Range(_)));
     branch.iter().enumerate().filter_map(move |(position, op)| {
         let (before, after) = branch.split_at(position);
@@ -54,7 +56,7 @@ fn candidates(branch: &[TxnOp]) -> impl Iterator<Item = LargeList> {
             }
             _ => return None,
         };
-        Some(LargeList { position, range })
+        Some((position, range))
     })
 }
 
@@ -63,12 +65,15 @@ impl LargeList {
     pub(super) async fn take<R: Runtime>(
         branch: &mut [TxnOp],
         replica: &Replica<R>,
-        Caller { by, account }: &Caller,
+        Caller { by, account, .. }: &Caller,
     ) -> Result<Option<Self>, Error> {
         let mut sizes = Vec::new();
-        for list in Vec::from_iter(candidates(branch)) {
-            match replica.range_for(by, &list.range, account, Delivery::InParts).await {
-                Ok(read) => sizes.push((RangeReply::new(None, read).size(), list)),
+        for (position, range) in Vec::from_iter(candidates(branch)) {
+            match replica.range_for(by, &range, account, Delivery::InParts).await {
+                Ok(read) => {
+                    let list = Self { position, held_bytes: read.charge.bytes(), range };
+                    sizes.push((RangeReply::new(None, read).size(), list));
+                }
                 Err(
                     RangeError::Rejected(_) | RangeError::Unavailable(Unavailable::TooManyRequests),
                 ) => {}
@@ -93,7 +98,7 @@ impl LargeList {
         replica: &Replica<R>,
         caller: &Caller,
     ) -> Result<List, Error> {
-        let Self { position, range } = self;
+        let Self { position, range, .. } = self;
         let read_at = async |seen| {
             let revision = if range.revision > 0 { range.revision } else { seen };
             let range = Range { revision, ..range };

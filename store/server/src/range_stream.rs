@@ -105,7 +105,7 @@ impl<R: Runtime> Reading<R> {
         let limited = self.range.limit > 0;
         let limit = if limited { self.chunk_keys.min(self.range.limit) } else { self.chunk_keys };
         let chunk = Range { limit, ..self.range.clone() };
-        let Caller { by, account } = &self.caller;
+        let Caller { by, account, .. } = &self.caller;
         let read = self.replica.range_for(by, &chunk, account, Delivery::Whole).await;
         let ChargedRange { answer, charge, .. } =
             read.map_err(|error| self.caller.read_error(error))?;

@@ -205,6 +205,19 @@ fn a_transaction_or_a_deletion_returns_more_than_the_budget() {
 }
 
 #[test]
+fn two_sorts_that_fit_only_alone_do_not_wait_for_each_other() {
+    with_small_budget(1, |_, host| async move {
+        let client = connect(&host).await;
+        let data = Data::write(&client, "data", 5 * BUDGET_BYTES / 8).await;
+        let more = Data::write(&client, "more", 5 * BUDGET_BYTES / 8).await;
+        let sorted =
+            |it: Data| RangeRequest { sort_target: SortTarget::Value.into(), ..it.range }.into();
+        let txn = TxnRequest { success: [data, more].map(sorted).into(), ..Default::default() };
+        assert_eq!(client.kv().txn(txn).await.unwrap_err().code(), Code::ResourceExhausted);
+    });
+}
+
+#[test]
 fn too_many_watchers_wait_for_a_cancellation_and_leave_room_for_calls() {
     with_small_budget(1, |_, host| async move {
         let (client, (requests, mut queue)) =

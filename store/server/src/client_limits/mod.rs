@@ -10,7 +10,7 @@ mod size;
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use detcd_budget::{Account, Reason};
+use detcd_budget::Reason;
 use detcd_config::{ClientLimit, Config, LimitSubject};
 use detcd_machine::{Requester, Txn, TxnOp};
 use detcd_replica::Replica;
@@ -21,6 +21,7 @@ use tonic::Status;
 use self::history::History;
 use self::rate::Rate;
 use self::size::Size;
+use crate::admission::Caller;
 use crate::{error_mapping, identity};
 
 pub(crate) use self::size::Growth;
@@ -49,7 +50,7 @@ impl<R: Runtime> ClientLimits<R> {
     pub(crate) async fn admit(
         &self,
         replica: &Replica<R>,
-        (by, account): (&Requester, &Account),
+        Caller { by, account, is_counted }: &Caller,
         request: Txn,
     ) -> Result<Vec<Growth>, Status> {
         let operations = request.operations();
@@ -76,7 +77,7 @@ impl<R: Runtime> ClientLimits<R> {
                 ))
             };
             // The steps of locks and elections have no account. A refused step would leave its key behind.
-            if let Some(per_second) = limit.rate.filter(|_| !account.is_unlimited())
+            if let Some(per_second) = limit.rate.filter(|_| !account.is_unlimited() && !is_counted)
                 && !rate.take(per_second, self.begin.elapsed())
             {
                 return Err(refuse(
