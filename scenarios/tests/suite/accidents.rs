@@ -105,6 +105,7 @@ fn scripts_that_have_found_bugs_pass() {
         (include_str!("accidents/leader-without-quorum.txt"), 737_774),
         (include_str!("accidents/other-length.txt"), 901_451),
         (include_str!("accidents/unfinished-rejoin.txt"), 1_009_572),
+        (include_str!("accidents/reply-of-lost-entry.txt"), 1_305_472),
     ] {
         assert_passes(&parse("test", script).unwrap(), seed);
     }

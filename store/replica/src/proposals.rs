@@ -104,15 +104,29 @@ impl<R: Runtime> Proposals<R> {
             Select2::First(Err(LeaderError::LeadershipLost)) | Select2::Second(()) => {
                 Box::pin(self.own_result(&ticket, term)).await
             }
-            Select2::First(replied) => replied,
+            Select2::First(Ok(reply)) => {
+                self.state.applied(reply.index).await;
+                // If disks were rolled back, a later leader can have put another entry at that index.
+                if ticket.is_answered() || !self.has_ended(term) {
+                    return Ok(reply);
+                }
+                // The applier answers a ticket just after it has applied the entry.
+                Box::pin(R::sleep(TERM_POLL)).await;
+                Box::pin(self.own_result(&ticket, term)).await
+            }
+            Select2::First(failed) => failed,
         }
+    }
+
+    fn has_ended(&self, term: u64) -> bool {
+        self.state.with_last_applied(|_, last| last.position.term > term)
     }
 
     /// Gives up at an entry of a later term, because no entry of `term` can follow that. The outcome is unknown even
     /// then: a snapshot may have covered the command, or a delayed message may reach a re-elected leader.
     async fn own_result(&self, ticket: &Ticket<'_>, term: u64) -> Result<Reply, LeaderError> {
         loop {
-            let has_ended = self.state.with_last_applied(|_, last| last.position.term > term);
+            let has_ended = self.has_ended(term);
             match ticket.take() {
                 Some((index, answer)) => return Ok(Reply { index, answer: Some(answer) }),
                 None if has_ended => return Err(LeaderError::LeadershipLost),
