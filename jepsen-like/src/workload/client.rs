@@ -82,7 +82,10 @@ pub async fn burst<W: World>(
     for count in 0..puts {
         let op = session.recorder().new_op();
         let number = usize::try_from(count).unwrap_or(0) % keys;
-        let value = Blob::from(format!("{op:.<bytes$}").as_str());
+        // A format's width cannot exceed 65,535.
+        let name = op.to_string();
+        let value =
+            Blob::from(format!("{name}{}", ".".repeat(bytes.saturating_sub(name.len()))).as_str());
         let put = PutRequest { key: key(number), value, ..PutRequest::default() };
         match session.call_as(op, member, Request::Put(put), Duration::from_secs(1)).await {
             Some(_) => failures = 0,
