@@ -90,6 +90,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("watch-fragments"),
     script!("narrow-watches"),
     script!("narrow-links"),
+    script!("large-entry-on-narrow-link"),
     script!("restart-loops"),
     script!("half-open"),
     script!("bad-links-of-clients"),

@@ -4,7 +4,7 @@ use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
@@ -17,7 +17,7 @@ pub(super) struct Driver<R: Runtime> {
     connection: h2::client::Connection<Listened, Bytes>,
     ping_pong: Option<h2::PingPong>,
     timer: KeepAliveTimer<R>,
-    heard: Arc<AtomicBool>,
+    traffic: Arc<Traffic>,
     state: Arc<State>,
 }
 
@@ -25,11 +25,11 @@ impl<R: Runtime> Driver<R> {
     pub(super) fn new(
         mut connection: h2::client::Connection<Listened, Bytes>,
         timer: KeepAliveTimer<R>,
-        heard: Arc<AtomicBool>,
+        traffic: Arc<Traffic>,
         state: Arc<State>,
     ) -> Self {
         let ping_pong = connection.ping_pong();
-        Self { connection, ping_pong, timer, heard, state }
+        Self { connection, ping_pong, timer, traffic, state }
     }
 }
 
@@ -47,8 +47,11 @@ impl<R: Runtime> Future for Driver<R> {
             }
             return Poll::Ready(());
         }
-        if this.heard.swap(false, Ordering::Relaxed) {
+        if this.traffic.has_received.swap(false, Ordering::Relaxed) {
             this.timer.heard();
+        }
+        if let bytes @ 1.. = this.traffic.sent_bytes.swap(0, Ordering::Relaxed) {
+            this.timer.sent(bytes);
         }
         let is_idle = this.state.running.load(Ordering::Acquire) == 0;
         let Some(pings) = &mut this.ping_pong else { return Poll::Pending };
@@ -65,16 +68,28 @@ impl<R: Runtime> Drop for Driver<R> {
     }
 }
 
-/// A byte stream that sets a flag whenever data arrives.
-pub(super) struct Listened<C = Connection> {
-    connection: C,
-    heard: Arc<AtomicBool>,
+/// What has passed through the connection since the driver last looked.
+#[derive(Default)]
+pub(super) struct Traffic {
+    has_received: AtomicBool,
+    sent_bytes: AtomicUsize,
 }
 
-/// Wraps a stream. The returned flag is set whenever data arrives.
-pub(super) fn listened(connection: Connection) -> (Listened, Arc<AtomicBool>) {
-    let heard = Arc::<AtomicBool>::default();
-    (Listened { connection, heard: Arc::clone(&heard) }, heard)
+/// A byte stream that records its traffic.
+pub(super) struct Listened<C = Connection> {
+    connection: C,
+    traffic: Arc<Traffic>,
+}
+
+pub(super) fn listened(connection: Connection) -> (Listened, Arc<Traffic>) {
+    let traffic = Arc::<Traffic>::default();
+    (Listened { connection, traffic: Arc::clone(&traffic) }, traffic)
+}
+
+impl<C> Listened<C> {
+    fn sent(&self, bytes: usize) {
+        self.traffic.sent_bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
 }
 
 impl AsyncRead for Listened {
@@ -86,10 +101,10 @@ impl AsyncRead for Listened {
         let before = buffer.filled().len();
         let read = Pin::new(&mut self.connection).poll_read(task, buffer);
         if buffer.filled().len() > before {
-            self.heard.store(true, Ordering::Relaxed);
+            self.traffic.has_received.store(true, Ordering::Relaxed);
         }
         read
     }
 }
 
-forward_writes!(Listened);
+forward_writes!(Listened, sent);

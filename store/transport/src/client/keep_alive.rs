@@ -3,6 +3,7 @@
 use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use detcd_runtime::Runtime;
 use h2::{Ping, PingPong};
@@ -10,10 +11,16 @@ use openraft_rt::{AsyncRuntime, Instant};
 
 use super::KeepAlive;
 
+/// A ping waits behind the data that was sent before it. The timer allows for a link of 50 kB/s. Otherwise a large
+/// message could end every connection that tries to carry it.
+const TIME_PER_BYTE: Duration = Duration::from_micros(20);
+
 /// Sends a ping when no data has arrived for a while, and times out if the peer does not respond.
 pub(super) struct KeepAliveTimer<R: Runtime> {
     options: KeepAlive,
     heard_at: <R as AsyncRuntime>::Instant,
+    /// When a slow link would have delivered all sent data.
+    delivered_at: <R as AsyncRuntime>::Instant,
     phase: Phase<R>,
 }
 
@@ -22,18 +29,25 @@ enum Phase<R: Runtime> {
     Quiet,
     /// Waits until `interval` has passed since the last data from the peer.
     Listening(Pin<Box<<R as AsyncRuntime>::Sleep>>),
-    /// Waits for the response to a ping, until this deadline.
-    Asked(Pin<Box<<R as AsyncRuntime>::Sleep>>),
+    /// Waits for the response to a ping. `backlog` is the time that the data in front of the ping may take.
+    Asked { until: Pin<Box<<R as AsyncRuntime>::Sleep>>, backlog: Duration },
 }
 
 impl<R: Runtime> KeepAliveTimer<R> {
     pub(super) fn new(options: KeepAlive) -> Self {
         let heard_at = <R as AsyncRuntime>::Instant::now();
-        Self { options, heard_at, phase: Phase::Quiet }
+        Self { options, heard_at, delivered_at: heard_at, phase: Phase::Quiet }
     }
 
     pub(super) fn heard(&mut self) {
         self.heard_at = <R as AsyncRuntime>::Instant::now();
+    }
+
+    pub(super) fn sent(&mut self, bytes: usize) {
+        let now = <R as AsyncRuntime>::Instant::now();
+        let added = TIME_PER_BYTE * u32::try_from(bytes).unwrap_or(u32::MAX);
+        let backlog = self.delivered_at.saturating_duration_since(now) + added;
+        self.delivered_at = now + backlog.min(self.options.timeout.saturating_mul(2));
     }
 
     /// Resolves when a ping times out. While `is_idle` (no request in flight), pings are sent only if
@@ -53,23 +67,35 @@ impl<R: Runtime> KeepAliveTimer<R> {
                 // request.
                 Phase::Listening(until) => {
                     ready!(until.as_mut().poll(task));
-                    if <R as AsyncRuntime>::Instant::now() < self.heard_at + self.options.interval {
+                    let now = <R as AsyncRuntime>::Instant::now();
+                    if now < self.heard_at + self.options.interval {
                         self.listen();
                     } else if is_indifferent {
                         self.phase = Phase::Quiet;
                     } else if pings.send_ping(Ping::opaque()).is_ok() {
-                        self.phase = Phase::Asked(Box::pin(R::sleep(self.options.timeout)));
+                        let backlog = self.delivered_at.saturating_duration_since(now);
+                        let until =
+                            Box::pin(R::sleep(self.options.timeout.saturating_add(backlog)));
+                        self.phase = Phase::Asked { until, backlog };
                     } else {
                         return Poll::Pending;
                     }
                 }
-                Phase::Asked(until) => match pings.poll_pong(task) {
+                Phase::Asked { until, backlog } => match pings.poll_pong(task) {
                     Poll::Ready(Ok(_)) => {
                         self.heard();
                         self.phase = Phase::Quiet;
                     }
                     Poll::Ready(Err(_)) => return Poll::Pending,
-                    Poll::Pending => return until.as_mut().poll(task),
+                    Poll::Pending => {
+                        ready!(until.as_mut().poll(task));
+                        // Responses show that the peer is still working through the backlog.
+                        let left = backlog.saturating_sub(self.heard_at.elapsed());
+                        if left.is_zero() {
+                            return Poll::Ready(());
+                        }
+                        *until = Box::pin(R::sleep(left));
+                    }
                 },
             }
         }

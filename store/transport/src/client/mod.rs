@@ -29,7 +29,7 @@ use self::keep_alive::KeepAliveTimer;
 pub use self::answer::ResponseBody;
 
 /// Detects a dead peer: the client pings after `interval` without incoming data, and closes the connection if no pong
-/// arrives within `timeout`.
+/// arrives within `timeout`. A ping that may wait behind much data gets more time.
 #[derive(Debug, Clone, Copy)]
 pub struct KeepAlive {
     pub interval: Duration,
@@ -181,7 +181,7 @@ async fn begin<R: Runtime>(
     keep_alive: KeepAlive,
     stream_window_bytes: u32,
 ) -> Result<Channel, ChannelError> {
-    let (stream, heard) = driver::listened(stream);
+    let (stream, traffic) = driver::listened(stream);
     let (sender, connection) = h2::client::Builder::new()
         .enable_push(false)
         // Data for a cancelled call counts as an error, and a proxy may cancel many calls of one careless client.
@@ -196,7 +196,7 @@ async fn begin<R: Runtime>(
         .map_err(|source| ChannelError::Handshake { address: address.to_owned(), source })?;
     let state = Arc::<State>::default();
     let life_signs = KeepAliveTimer::<R>::new(keep_alive);
-    drop(R::spawn(Driver::new(connection, life_signs, heard, Arc::clone(&state))));
+    drop(R::spawn(Driver::new(connection, life_signs, traffic, Arc::clone(&state))));
     Ok(Channel { sender, state, spawn: |task| drop(R::spawn(task)), headers: Vec::new() })
 }
 
