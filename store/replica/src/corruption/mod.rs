@@ -59,10 +59,8 @@ impl<R: Runtime> Checker<R> {
         let Ok(after) = self.replica.hash_at(0).await else { return };
         let own = self.replica.member_id();
         if let Some(mut id) = compare::damaged(own, (&before, &after), &peers) {
-            // etcd blames a follower even if only the leader differs. A repair needs the right member.
-            if self.replica.config().self_repair
-                && compare::outvoted(&self.with_own(Some(before), peers)).contains(&own)
-            {
+            // etcd blames a follower even if only the leader differs.
+            if compare::outvoted(&self.with_own(Some(before), peers)).contains(&own) {
                 id = own;
             }
             self.alarm(id, before.hash.span.revision).await;
@@ -96,7 +94,7 @@ impl<R: Runtime> Checker<R> {
                 Verdict::Damaged(mut ids) => {
                     // etcd counts learners too, and may then blame the whole cluster. That alarm prevents every repair.
                     let outvoted = compare::outvoted(&self.with_own(Some(local), peers));
-                    if self.replica.config().self_repair && !outvoted.is_empty() {
+                    if !outvoted.is_empty() {
                         ids = outvoted;
                     }
                     for id in ids {

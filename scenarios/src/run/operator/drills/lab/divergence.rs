@@ -1,4 +1,4 @@
-//! Gives any set of members wrong values, and compares the alarms with etcd's rules.
+//! Gives any set of members wrong values, and checks which members get alarms.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -69,6 +69,8 @@ async fn perform(mut lab: Lab) -> Checked {
         SimRuntime::sleep(INTERVAL * lab.dice.below(2) as u32).await;
         compact(&client, revision).await?;
         outvoted(&values, members.len())
+    } else if outvoted(&values, members.len()).contains(&lab.id(leader)) {
+        vec![lab.id(leader)]
     } else {
         let own = values[&lab.id(leader)];
         values.iter().filter(|(_, value)| **value != own).map(|(id, _)| *id).take(1).collect()
