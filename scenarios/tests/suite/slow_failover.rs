@@ -15,3 +15,9 @@ fn with_fsyncs_of_350_ms_writes_resume_sooner_than_in_etcd() {
         assert_eq!((ran.counts.crashes, ran.findings), (1, Vec::new()), "seed {seed}");
     }
 }
+
+#[test]
+fn a_fast_and_a_slow_member_do_not_keep_splitting_the_vote() {
+    let plan = parse("slow-member", include_str!("../../scripts/one-slow-member.txt")).unwrap();
+    assert_eq!(simulate(&plan, 1_075_750_867_401, &Options::default()).findings, []);
+}

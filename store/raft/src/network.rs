@@ -30,7 +30,7 @@ use super::heartbeats::Heartbeats;
 use super::log_store::LogStore;
 use super::outage_log::OutageLog;
 use super::peers::{Peers, Purpose};
-use super::pending_votes::PendingVotes;
+use super::pending_votes::VoteKind;
 use super::plausibility::{Covered, Flaw, check_reported_vote};
 use super::responses::{Acknowledged, Responses};
 use super::revocable::lend;
@@ -50,7 +50,6 @@ pub struct Links<R: Runtime> {
     log: wal::Log<R>,
     log_store: Option<LogStore<R>>,
     acknowledged: Acknowledged,
-    pending_votes: PendingVotes,
     outages: OutageLog<<R as AsyncRuntime>::Instant>,
     limits: Limits,
 }
@@ -73,8 +72,8 @@ impl<R: Runtime> Links<R> {
         let (election_timeout, answer) = (config.election_timeout(), config.request_timeout());
         let limits = Limits { election_timeout, answer, snapshot_rate: config.snapshot_send_rate };
         let outages = OutageLog::new(election_timeout);
-        let (acknowledged, pending_votes) = Default::default();
-        Self { peers, log, log_store: None, acknowledged, pending_votes, outages, limits }
+        let acknowledged = Acknowledged::default();
+        Self { peers, log, log_store: None, acknowledged, outages, limits }
     }
 
     /// Lets the links stop replicating as soon as `log_store` has a later term, and delay its purges while they send
@@ -98,7 +97,6 @@ impl<R: Runtime> Links<R> {
             peers: self.peers.clone(),
             log: self.log.clone(),
             acknowledged: self.acknowledged.clone(),
-            pending_votes: self.pending_votes.clone(),
             outages: self.outages.clone(),
             transfers: self.log_store.as_ref().map(LogStore::transfers).unwrap_or_default(),
             target,
@@ -134,7 +132,6 @@ pub struct Link<R: Runtime> {
     pub(super) peers: Peers<R>,
     log: wal::Log<R>,
     acknowledged: Acknowledged,
-    pending_votes: PendingVotes,
     outages: OutageLog<<R as AsyncRuntime>::Instant>,
     pub(super) transfers: SnapshotTransfers,
     pub(super) target: u64,
@@ -207,12 +204,19 @@ impl<R: Runtime> Link<R> {
         if self.peers.withholds_vote_requests() {
             return Err(unreachable::<R>("this member may not campaign").into());
         }
-        if kind == VoteKind::PreVote && self.pending_votes.is_awaited(self.target) {
-            return Err(unreachable::<R>("an earlier vote request is still pending").into());
-        }
+        let check_turn = || {
+            let is_awaited = self.peers.pending_votes().is_awaited(self.target, VoteKind::Vote);
+            match kind == VoteKind::PreVote && is_awaited {
+                true => Err(unreachable::<R>("an earlier vote request is still pending")),
+                false => Ok(()),
+            }
+        };
+        check_turn()?;
         self.note_request();
         let response = self.send_vote_request(kind, request).await;
         self.note(&response);
+        // After a slow fsync, openraft starts the vote request and the next pre-vote at the same time.
+        check_turn()?;
         response
     }
 
@@ -226,7 +230,7 @@ impl<R: Runtime> Link<R> {
         let connected = connected.await.map_err(|_| unreachable::<R>("connecting timed out"))?;
         let term = request.vote.leader_id.term;
         let (mut client, request) = (connected?, self.vote_request(request));
-        let _unanswered = (kind == VoteKind::Vote).then(|| self.pending_votes.ask(self.target));
+        let _unanswered = self.peers.pending_votes().ask(self.target, kind);
         let call = async {
             let response = match kind {
                 VoteKind::Vote => client.vote(request).await,
@@ -358,13 +362,6 @@ impl<R: Runtime> Link<R> {
             }
         }
     }
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum VoteKind {
-    Vote,
-    /// Asks whether the candidate would get the vote, without starting a new term.
-    PreVote,
 }
 
 fn append_request<R: Runtime>(

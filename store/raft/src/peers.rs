@@ -24,6 +24,7 @@ use super::generations::{CallGenerations, LoggedGenerations};
 use super::log_store::LogStore;
 use super::metered::Metered;
 use super::peer_meter::PeerMeters;
+use super::pending_votes::PendingVotes;
 use super::plausibility::Flaw;
 use super::slot::Slot;
 use super::stream_pool::{AppendStream, Pool};
@@ -76,6 +77,7 @@ struct Inner {
     /// The members whose connection has been logged, and that have had no outage since.
     established: Mutex<BTreeSet<u64>>,
     meters: PeerMeters,
+    pending_votes: PendingVotes,
     removed: Stop,
     withholds_snapshots: AtomicBool,
     withholds_vote_requests: AtomicBool,
@@ -88,8 +90,8 @@ impl<R: Runtime> Clone for Peers<R> {
 }
 
 impl<R: Runtime> Peers<R> {
-    /// Keep-alive pings detect a dead connection within two election timeouts, and tolerate a round trip of one
-    /// election timeout.
+    /// Keep-alive pings detect a dead connection within two election timeouts, or up to five under load. They
+    /// tolerate a round trip of one election timeout.
     pub fn new(dialer: Dialer, cluster_id: u64, election_timeout: Duration) -> Self {
         let keep_alive = KeepAlive {
             interval: election_timeout / 2,
@@ -108,6 +110,7 @@ impl<R: Runtime> Peers<R> {
                 addresses: Mutex::default(),
                 established: Mutex::default(),
                 meters: PeerMeters::default(),
+                pending_votes: PendingVotes::default(),
                 removed: Stop::default(),
                 withholds_snapshots: AtomicBool::default(),
                 withholds_vote_requests: AtomicBool::default(),
@@ -170,6 +173,15 @@ impl<R: Runtime> Peers<R> {
 
     pub(super) fn withholds_vote_requests(&self) -> bool {
         self.inner.withholds_vote_requests.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn pending_votes(&self) -> &PendingVotes {
+        &self.inner.pending_votes
+    }
+
+    /// Whether this member's campaign goes before a pre-vote of `rival`, and still awaits an answer from that member.
+    pub fn campaigns_before(&self, rival: u64) -> bool {
+        self.inner.pending_votes.has_priority(self.member_id(), rival)
     }
 
     pub(super) fn member_id(&self) -> u64 {

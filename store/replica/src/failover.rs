@@ -44,6 +44,16 @@ impl<R: Runtime> Failover<R> {
         contact.is_suspicion_refuted() && contact.is_heard_within(lease)
     }
 
+    /// Delays the answer to a pre-vote that would split the vote. A refusal could block the only member that can win.
+    pub(crate) async fn finish_campaign_before(&self, rival: u64) {
+        let finished = async {
+            while self.peers.campaigns_before(rival) {
+                R::sleep(PROBE_PAUSE).await;
+            }
+        };
+        _ = R::timeout(self.leadership.config().election_timeout() / 2, finished).await;
+    }
+
     async fn replace_if_dead(&self, leader: u64) {
         let raft = &self.leadership.raft;
         let metrics = raft.server_metrics().borrow_watched().clone();

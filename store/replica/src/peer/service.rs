@@ -298,7 +298,9 @@ impl<R: Runtime> Peer for PeerService<R> {
     ) -> Result<Response<peer::VoteResponse>, Status> {
         let (caller, request) = self.open(request)?;
         let member = self.admit_candidate(&caller, &request)?;
-        if member.replica.inner.failover.suspected_leader_is_alive() {
+        let failover = &member.replica.inner.failover;
+        failover.finish_campaign_before(request.vote.unwrap_or_default().node_id).await;
+        if failover.suspected_leader_is_alive() {
             return Err(Status::failed_precondition("this member still hears from its leader"));
         }
         inbound::pre_vote(&member.raft, request).await.map(Response::new)
