@@ -28,6 +28,8 @@ pub(super) struct Shared {
     pub(super) findings: Mutex<BTreeSet<String>>,
     pub(super) loss: Mutex<Option<Loss>>,
     pub(super) has_cut_database: AtomicBool,
+    /// Whether removed files are being copied. An exit would lose them.
+    pub(super) is_saving: AtomicBool,
 }
 
 #[derive(Debug)]
@@ -64,6 +66,7 @@ impl GuardedDisk {
             files: Mutex::default(),
             loss: Mutex::default(),
             has_cut_database: false.into(),
+            is_saving: false.into(),
         }))
     }
 
@@ -72,7 +75,7 @@ impl GuardedDisk {
     }
 
     pub(super) fn is_saving(&self) -> bool {
-        self.0.changes.try_read().is_err()
+        self.0.is_saving.load(Ordering::SeqCst)
     }
 
     pub(super) fn take_cut_database(&self) -> bool {

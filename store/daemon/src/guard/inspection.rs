@@ -26,11 +26,13 @@ impl GuardedDisk {
         if self.lacks_files() || self.open_files().iter().any(|(_, file)| file.is_cut()) {
             let _frozen = self.0.changes.write().unwrap_or_else(PoisonError::into_inner);
             if self.lacks_files() {
+                self.0.is_saving.store(true, Ordering::SeqCst);
                 self.wait_for_rest();
                 if let Err(error) = with_space(|| self.put_all_back()) {
                     let copy = with_space(|| self.rescue()).map_err(|error| error.to_string());
                     *lock(&self.0.loss) = Some(Loss::Folder { reason: error.to_string(), copy });
                 }
+                self.0.is_saving.store(false, Ordering::SeqCst);
             }
             for (name, file) in self.open_files().iter().filter(|(_, file)| file.is_cut()) {
                 self.note_cut(name);
