@@ -16,8 +16,11 @@ fn seeds_that_failed_pass() {
     let short =
         [9_400_128, 9_400_236, 9_400_362, 9_500_838, 9_600_522, 9_600_818, 9_600_829, 9_601_004];
     let long = long.map(|seed| (seed, swarm::long_plan(seed)));
-    let drawn = [314_504, 315_485, 317_030, 324_575, 440_422, 440_470, 1_004_409, 1_007_905]
-        .map(|seed| (seed, swarm::plan(seed)));
+    let drawn = [
+        314_504, 315_485, 317_030, 324_575, 440_422, 440_470, 1_004_409, 1_007_905, 1_311_900,
+        1_314_601, 1_315_478, 1_400_505,
+    ]
+    .map(|seed| (seed, swarm::plan(seed)));
     for (seed, plan) in
         long.into_iter().chain(drawn).chain(short.map(|seed| (seed, swarm::short_plan(seed))))
     {

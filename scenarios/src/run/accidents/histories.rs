@@ -46,6 +46,8 @@ pub(super) struct Split {
     pub(super) time: Duration,
     pub(super) index: u64,
     pub(super) members: [usize; 2],
+    /// The term of the two entries, if they have the same one.
+    pub(super) term: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -95,7 +97,8 @@ impl Histories {
         if (first.term, &first.command) != (term, command)
             || (is_genuine && *first.state.get_or_insert(state) != state)
         {
-            self.split.get_or_insert(Split { time, index, members: [first.member, member] });
+            let (members, term) = ([first.member, member], (first.term == term).then_some(term));
+            self.split.get_or_insert(Split { time, index, members, term });
         }
         state
     }

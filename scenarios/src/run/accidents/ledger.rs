@@ -73,8 +73,8 @@ pub(super) struct Ledger {
     roles: BTreeMap<usize, Vec<(Duration, bool)>>,
     /// The first leader of each term.
     leaders: BTreeMap<u64, usize>,
-    /// Whether two members have led one term. Their logs are two histories, even if they have equal entries so far.
-    pub(super) has_rival_leaders: bool,
+    /// When a term got its second leader. The leaders' logs are two histories from then on, even with equal entries.
+    pub(super) rivalries: BTreeMap<u64, Duration>,
     /// Whether a member has received the state of another one.
     pub(super) has_copies: bool,
     /// The members whose last start found no vote for any member, as after a repair.
@@ -102,7 +102,7 @@ impl Ledger {
             blind_periods: Vec::new(),
             roles: BTreeMap::new(),
             leaders: BTreeMap::new(),
-            has_rival_leaders: false,
+            rivalries: BTreeMap::new(),
             has_copies: false,
             abstaining: BTreeSet::new(),
             impostors: BTreeSet::new(),
@@ -203,7 +203,7 @@ impl Ledger {
     }
 
     fn note_rival(&mut self, member: usize, time: Duration, term: u64) {
-        self.has_rival_leaders = true;
+        self.rivalries.entry(term).or_insert(time);
         if !self.was_blind(time, time) {
             let message = format!(
                 "member {member} is the second leader of term {term}, although the members could \

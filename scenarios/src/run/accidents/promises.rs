@@ -145,12 +145,16 @@ impl Promises<'_> {
     }
 
     fn a_split_was_inevitable(&self) -> bool {
-        let split = self.ledger.histories.split;
-        let Some(Split { time, index, members: [one, other] }) =
-            split.filter(|split| !self.ledger.was_blind(split.time, split.time))
+        let Some(Split { time, index, members: [one, other], term }) = self.ledger.histories.split
         else {
             return true;
         };
+        // The entries of rival leaders have equal ids, so Raft does not replace them. They may be applied much later.
+        let begin =
+            term.and_then(|term| self.ledger.rivalries.get(&term)).map_or(time, |at| time.min(*at));
+        if self.ledger.was_blind(begin, begin) {
+            return true;
+        }
         let message = format!(
             "member {other} applies another entry at index {index} than member {one} did, although \
              the members could have noticed all accidents"

@@ -108,7 +108,7 @@ impl Accidents {
     fn must_serve(&self, plan: &Plan) -> BTreeSet<usize> {
         let ledger = self.ledger.lock();
         let is_possible = ledger.histories.split.is_none()
-            && !ledger.has_rival_leaders
+            && ledger.rivalries.is_empty()
             && ledger.volumes.are_quorum(|member, _| ledger.is_intact(member));
         let is_due = |member: &usize| match plan.cluster.self_repair {
             true => ledger.has_true_values(*member),
