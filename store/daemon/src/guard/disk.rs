@@ -28,8 +28,8 @@ pub(super) struct Shared {
     pub(super) findings: Mutex<BTreeSet<String>>,
     pub(super) loss: Mutex<Option<Loss>>,
     pub(super) has_cut_database: AtomicBool,
-    /// Whether removed files are being copied. An exit would lose them.
-    pub(super) is_saving: AtomicBool,
+    /// Each inspection that has found removed files holds this lock for reading. An exit would lose those files.
+    pub(super) saving: RwLock<()>,
 }
 
 #[derive(Debug)]
@@ -66,7 +66,7 @@ impl GuardedDisk {
             files: Mutex::default(),
             loss: Mutex::default(),
             has_cut_database: false.into(),
-            is_saving: false.into(),
+            saving: RwLock::default(),
         }))
     }
 
@@ -75,7 +75,7 @@ impl GuardedDisk {
     }
 
     pub(super) fn is_saving(&self) -> bool {
-        self.0.is_saving.load(Ordering::SeqCst)
+        self.0.saving.try_write().is_err()
     }
 
     pub(super) fn take_cut_database(&self) -> bool {

@@ -22,17 +22,17 @@ const FULL_DISK_PAUSE: Duration = Duration::from_secs(5);
 
 impl GuardedDisk {
     pub(super) fn inspect(&self) -> Option<Loss> {
+        let saving = self.lacks_files().then(|| self.0.saving.read());
         // The member's own rename can look like a removal, so only the second look counts.
-        if self.lacks_files() || self.open_files().iter().any(|(_, file)| file.is_cut()) {
+        if saving.is_some() || self.open_files().iter().any(|(_, file)| file.is_cut()) {
             let _frozen = self.0.changes.write().unwrap_or_else(PoisonError::into_inner);
             if self.lacks_files() {
-                self.0.is_saving.store(true, Ordering::SeqCst);
+                let _saving = self.0.saving.read();
                 self.wait_for_rest();
                 if let Err(error) = with_space(|| self.put_all_back()) {
                     let copy = with_space(|| self.rescue()).map_err(|error| error.to_string());
                     *lock(&self.0.loss) = Some(Loss::Folder { reason: error.to_string(), copy });
                 }
-                self.0.is_saving.store(false, Ordering::SeqCst);
             }
             for (name, file) in self.open_files().iter().filter(|(_, file)| file.is_cut()) {
                 self.note_cut(name);
