@@ -11,8 +11,8 @@ use openraft_rt::{AsyncRuntime, Instant};
 
 use super::KeepAlive;
 
-/// A ping waits behind the data that was sent before it. The timer allows for a link of 50 kB/s. Otherwise a large
-/// message could end every connection that tries to carry it.
+/// A ping waits behind the data that was sent before it. The timer allows for a link of 50 kB/s, but adds at most two
+/// timeouts. Without that time, a large message could end every connection that tries to carry it.
 const TIME_PER_BYTE: Duration = Duration::from_micros(20);
 
 /// Sends a ping when no data has arrived for a while, and times out if the peer does not respond.
