@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use detcd_machine::{Applied, Command, Machine, Requester, Revision, Row, Rows};
+use detcd_machine::{
+    AlarmCommand, AlarmKind, Applied, Command, Machine, Requester, Revision, Row, Rows,
+};
 use detcd_runtime::Runtime;
 use detcd_storage::{Error, LastApplied};
 use detcd_wal::Position;
@@ -81,6 +83,11 @@ impl<R: Runtime> State<R> {
             let Core { machine, fingerprints, .. } = &mut *core;
             fingerprints.begin_check(id, position.index, machine);
             self.check_begun.notify_one();
+        }
+        if let (Command::Alarm(AlarmCommand::Activate(alarm)), Ok(_)) = (command, &applied.outcome)
+            && alarm.kind == AlarmKind::Corrupt
+        {
+            core.fingerprints.alarmed = position.index;
         }
         core.fingerprints.applied(digest);
         self.space.note(by, command, &applied);

@@ -21,6 +21,8 @@ pub(super) struct Fingerprints {
     pending: Option<Pending>,
     /// The index of the last check whose hash this process has computed; 0 for none.
     checked: u64,
+    /// The index of the last entry that raised or repeated a CORRUPT alarm; 0 for none.
+    pub(super) alarmed: u64,
 }
 
 /// A check whose rows are not hashed yet.
@@ -36,7 +38,7 @@ impl Fingerprints {
     pub(super) fn of(machine: &Machine) -> Self {
         let mut digests = VecDeque::with_capacity(RECENT_MAX);
         digests.push_back(machine.digest());
-        Self { digests, check: machine.last_check(), pending: None, checked: 0 }
+        Self { digests, check: machine.last_check(), pending: None, checked: 0, alarmed: 0 }
     }
 
     /// Call this before [`Self::applied`].
@@ -88,6 +90,11 @@ impl<R: Runtime> State<R> {
             Fingerprints { check: None, .. } => CheckProgress::Missing,
             Fingerprints { checked: index, .. } => CheckProgress::Done { index },
         }
+    }
+
+    /// The index of the last entry that raised or repeated a CORRUPT alarm. A restart or a snapshot resets it to 0.
+    pub fn last_corrupt_alarm(&self) -> u64 {
+        self.read_core().fingerprints.alarmed
     }
 
     /// The fingerprint after the entry at `index`; `None` unless that entry is recent and its check is done.

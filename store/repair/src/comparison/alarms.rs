@@ -46,6 +46,7 @@ impl<R: Runtime> Comparison<R> {
         let timeout = replica.config().election_timeout();
         let mut since = BTreeMap::<u64, R::Instant>::new();
         let (mut checked, mut conflict_at) = (BTreeSet::new(), R::Instant::now());
+        let mut checked_alarm = 0;
         loop {
             // Any client can raise an alarm, and so can etcd's checks. Both change the applied index.
             self.surveyed.notified().await;
@@ -53,7 +54,11 @@ impl<R: Runtime> Comparison<R> {
                 (self.sightings().clone(), self.raised());
             since.retain(|id, _| sighted.contains(id));
             if replica.leader() == Some(own) {
-                if !raised.is_subset(&checked) {
+                // An alarm may be raised again for a new difference, which the last check has not seen.
+                let last_alarm = replica.state().last_corrupt_alarm();
+                let is_unexplained = last_alarm > checked_alarm && sighted.is_empty();
+                checked_alarm = last_alarm;
+                if is_unexplained || !raised.is_subset(&checked) {
                     replica.evidence().change(|findings| findings.checks_wanted += 1);
                 }
                 checked.clone_from(&raised);
