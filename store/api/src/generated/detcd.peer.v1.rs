@@ -851,7 +851,7 @@ pub struct ReportReply {
     pub voters: ::prost::alloc::vec::Vec<MemberNode>,
     #[prost(message, optional, tag = "14")]
     pub barrier: ::core::option::Option<LogId>,
-    /// The entry at the requested index, if it is applied and still in the log. Otherwise the last purged entry.
+    /// The entry at the requested index, if the member has applied it or leads. Otherwise the last purged entry.
     #[prost(message, optional, tag = "15")]
     pub entry: ::core::option::Option<LogId>,
     #[prost(message, optional, tag = "16")]

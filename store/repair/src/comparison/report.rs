@@ -46,8 +46,8 @@ impl<R: Runtime> Comparison<R> {
         }
         let applied = state.with_last_applied(|_, last_applied| last_applied.position);
         let reading = raft.with_raft_state(move |it| {
-            let entry = it.log_ids.get(index).filter(|_| index <= applied.index);
             let is_leader = it.server_state.is_leader();
+            let entry = it.log_ids.get(index).filter(|_| is_leader || index <= applied.index);
             (it.vote_ref().leader_id.term, is_leader, it.log_ids.last().copied(), entry)
         });
         let (term, is_leader, last, entry) =

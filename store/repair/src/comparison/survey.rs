@@ -212,6 +212,8 @@ impl<R: Runtime> Comparison<R> {
             generation: reply.generation.max(generation),
             relation,
             has_same_log: false,
+            has_log_gap: reply.first_index > survey.own.applied.index + 1
+                || survey.own.purged.map(|it| it.index) > reply.applied.map(|it| it.index),
         });
         let index = survey.own.applied.index;
         if let Relation::OtherState(_) = relation {
@@ -273,7 +275,10 @@ fn relation(own: &Own, (id, reply): (u64, &peer::ReportReply), generation: u64) 
         };
     }
     let lacks_entries = leads && reply.last.map_or(0, |last| last.index) < own.applied.index;
-    let mut committed = [reply.applied, reply.entry].into_iter().flatten();
+    // A leader must have all committed entries, even before it applies them. A deposed one may have others.
+    let is_applied = |entry: &LogId| reply.applied.is_some_and(|it| entry.index <= it.index);
+    let entry = reply.entry.filter(|it| leads || !reply.is_leader || is_applied(it));
+    let mut committed = [reply.applied, entry].into_iter().flatten();
     // The entries of two leaders of one term have equal ids.
     let is_rival = leads && own.followed.is_some_and(|it| it.0 == reply.term && it.1 != id);
     let fits = |id| [own.applied].into_iter().chain(own.purged).all(|own| fit_one_log(id, own));
@@ -324,6 +329,19 @@ mod tests {
         let mut reply = reply();
         change(&mut reply);
         relation(&own(lineage), (3, &reply), 1)
+    }
+
+    #[test]
+    fn an_unapplied_entry_shows_another_history_unless_its_leader_may_be_deposed() {
+        for (term, expected) in
+            [(5, Relation::OtherHistory { leads: true }), (2, Relation::Undecided)]
+        {
+            let relation = relation_to("0.a", |it| {
+                (it.is_leader, it.term) = (true, term);
+                (it.applied, it.entry, it.last) = (id(2, 10), id(term, 20), id(term, 25));
+            });
+            assert_eq!(relation, expected);
+        }
     }
 
     #[test]

@@ -33,6 +33,8 @@ pub(super) struct Opinion {
     pub(super) relation: Relation,
     /// Whether the logs were compared, and are equal.
     pub(super) has_same_log: bool,
+    /// Whether one of the members has purged entries that the other one has not applied. Their logs then prove nothing.
+    pub(super) has_log_gap: bool,
 }
 
 impl Opinion {
@@ -68,6 +70,7 @@ pub(super) struct Verdict {
 /// `others` has all other members. Updates `findings`.
 pub(super) fn decide(own: Own, others: &[Opinion], findings: &mut Findings) -> Verdict {
     findings.disputes.retain(|id, _| others.iter().any(|it| it.id == *id));
+    let was_excluded = findings.disputes.values().any(|it| it.conflict == Conflict::History);
     others.iter().for_each(|other| update(own, other, findings));
     let voters = || others.iter().filter(|it| it.is_voter);
     let is_majority = |count: usize| 2 * count > voters().count() + usize::from(own.is_voter);
@@ -76,7 +79,12 @@ pub(super) fn decide(own: Own, others: &[Opinion], findings: &mut Findings) -> V
         findings.disputes.get(&id).is_some_and(|it| it.conflict == Conflict::History)
     };
 
-    let followers = voters().filter(|it| it.shares_history() && !has(findings, it.id)).count();
+    // A member that cannot be compared may have either history, so it ends no dispute.
+    let is_unknown =
+        |it: &Opinion| was_excluded && it.has_log_gap && it.relation == Relation::Undecided;
+    let followers = voters()
+        .filter(|it| it.shares_history() && !has(findings, it.id) && !is_unknown(it))
+        .count();
     let has_other_leader =
         others.iter().any(|it| it.relation == Relation::OtherHistory { leads: true });
     let has_majority = is_majority(followers + usize::from(own.is_voter));
@@ -149,6 +157,7 @@ mod tests {
             generation: 0,
             relation: *relation,
             has_same_log: false,
+            has_log_gap: false,
         };
         relations.iter().zip(1..).map(opinion).collect()
     }
@@ -234,6 +243,16 @@ mod tests {
         assert_eq!(outcomes(&surveys), ["fenced", "fenced", "serves", "serves"]);
         let (own, others) = (Own { has_leader: true, ..OWN }, voters(&[Unable, Abandoned]));
         assert!(!decide(own, &others, &mut Findings::default()).is_fenced);
+    }
+
+    #[test]
+    fn a_member_that_cannot_be_compared_ends_no_dispute() {
+        for (has_log_gap, expected) in [(true, "excluded"), (false, "serves")] {
+            let mut later = voters(&[Silent, Undecided]);
+            later[1].has_log_gap = has_log_gap;
+            let surveys = [voters(&[OtherHistory { leads: true }, Silent]), later];
+            assert_eq!(outcomes(&surveys), ["excluded", expected]);
+        }
     }
 
     #[test]
