@@ -18,7 +18,7 @@ fn seeds_that_failed_pass() {
     let long = long.map(|seed| (seed, swarm::long_plan(seed)));
     let drawn = [
         314_504, 315_485, 317_030, 324_575, 440_422, 440_470, 1_004_409, 1_007_905, 1_311_900,
-        1_314_601, 1_315_478, 1_400_505, 1_609_059,
+        1_314_601, 1_315_478, 1_400_505, 1_609_059, 1_701_081,
     ]
     .map(|seed| (seed, swarm::plan(seed)));
     for (seed, plan) in

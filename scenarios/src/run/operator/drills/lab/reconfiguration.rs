@@ -276,6 +276,8 @@ impl Operator {
         let given = answer(client.cluster().member_promote(MemberPromoteRequest { id })).await;
         if self.judge(&format!("promoting {id:x}"), given, self.model.promote(id))?.is_some() {
             self.change(id, |seat| seat.is_learner = false);
+            // As in etcd, the member refuses most calls until it has applied its promotion.
+            SimRuntime::sleep(self.lab.plan.heartbeat).await;
         }
         Ok(())
     }
