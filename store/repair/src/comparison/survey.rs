@@ -212,8 +212,6 @@ impl<R: Runtime> Comparison<R> {
             generation: reply.generation.max(generation),
             relation,
             has_same_log: false,
-            has_log_gap: reply.first_index > survey.own.applied.index + 1
-                || survey.own.purged.map(|it| it.index) > reply.applied.map(|it| it.index),
         });
         let index = survey.own.applied.index;
         if let Relation::OtherState(_) = relation {

@@ -33,8 +33,6 @@ pub(super) struct Opinion {
     pub(super) relation: Relation,
     /// Whether the logs were compared, and are equal.
     pub(super) has_same_log: bool,
-    /// Whether one of the members has purged entries that the other one has not applied. Their logs then prove nothing.
-    pub(super) has_log_gap: bool,
 }
 
 impl Opinion {
@@ -81,7 +79,7 @@ pub(super) fn decide(own: Own, others: &[Opinion], findings: &mut Findings) -> V
 
     // A member that cannot be compared may have either history, so it ends no dispute.
     let is_unknown =
-        |it: &Opinion| was_excluded && it.has_log_gap && it.relation == Relation::Undecided;
+        |it: &Opinion| was_excluded && !it.has_same_log && it.relation == Relation::Undecided;
     let followers = voters()
         .filter(|it| it.shares_history() && !has(findings, it.id) && !is_unknown(it))
         .count();
@@ -157,7 +155,6 @@ mod tests {
             generation: 0,
             relation: *relation,
             has_same_log: false,
-            has_log_gap: false,
         };
         relations.iter().zip(1..).map(opinion).collect()
     }
@@ -247,9 +244,9 @@ mod tests {
 
     #[test]
     fn a_member_that_cannot_be_compared_ends_no_dispute() {
-        for (has_log_gap, expected) in [(true, "excluded"), (false, "serves")] {
+        for (has_same_log, expected) in [(false, "excluded"), (true, "serves")] {
             let mut later = voters(&[Silent, Undecided]);
-            later[1].has_log_gap = has_log_gap;
+            later[1].has_same_log = has_same_log;
             let surveys = [voters(&[OtherHistory { leads: true }, Silent]), later];
             assert_eq!(outcomes(&surveys), ["excluded", expected]);
         }
