@@ -102,15 +102,16 @@ pub fn options(plan: &Plan) -> checker::Options {
     checker::Options { clocks, slack, watch_grace, maintenance_delay, request_bytes_max, ..usual }
 }
 
-/// How long defragmentations may delay the syncs of the log after all faults are healed.
+/// How long defragmentations and tiny limits may delay the syncs of the log after all faults are healed.
 ///
 /// A simulated disk serves all calls of one blocking task before later calls, so a sync of the log can wait for most
 /// syncs of a defragmentation. A member may have two defragmentations to finish: the running one, and one more that
-/// answers all waiting requests.
+/// answers all waiting requests. With tiny limits, revocations cannot share a sync.
 fn maintenance_delay(plan: &Plan) -> Duration {
     /// The number of syncs that the defragmentation of a small database takes.
     const SYNCS: u32 = 18;
-    if plan.defragments() { plan.cluster.speeds.syncs(2 * SYNCS) } else { Duration::ZERO }
+    let of_defragmentations = if plan.defragments() { 2 * SYNCS } else { 0 };
+    plan.cluster.speeds.syncs(of_defragmentations + plan.cluster.sizes.extra_syncs())
 }
 
 fn reached(ran: &Ran, report: &Report) -> Reached {
@@ -256,11 +257,13 @@ mod tests {
     use crate::script::parse;
 
     #[test]
-    fn only_a_defragmentation_on_slow_disks_may_delay_an_expiry() {
+    fn only_a_defragmentation_or_tiny_limits_on_slow_disks_may_delay_an_expiry() {
         for (script, seconds) in [
             ("fsync 500ms\nat 1s defragment 1", 18),
             ("fsync 500ms\nat 1s hash 1", 0),
             ("at 1s defragment 1", 0),
+            ("fsync 500ms\npending-bytes 500", 500),
+            ("pending-bytes 500", 0),
         ] {
             let plan = parse("test", &format!("# A test.\n{script}")).expect("it is a script");
             assert_eq!(options(&plan).maintenance_delay, seconds * 1_000_000, "{script}");
