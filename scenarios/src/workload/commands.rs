@@ -50,21 +50,27 @@ pub(crate) fn proposed(bytes: &[u8]) -> Vec<Vec<u8>> {
 }
 
 fn normalized(mut command: Command) -> Vec<u8> {
-    if let Command::Txn(txn) = &mut command {
-        forget_where_to_read(txn);
+    match &mut command {
+        Command::Txn(txn) => forget_what_to_return(txn),
+        Command::DeleteRange(delete) => delete.prev_kv = false,
+        _ => {}
     }
     // The requester is left out, because equal requests of different users must give the same bytes.
     peer::Command { command: Some(command), requester: None }.encode_to_vec()
 }
 
-/// Clears the `serializable` flag of all reads, because the log does not contain the flag.
-fn forget_where_to_read(txn: &mut rpc::TxnRequest) {
+/// Clears the flags that only concern the response, because the log need not contain them.
+fn forget_what_to_return(txn: &mut rpc::TxnRequest) {
     use rpc::request_op::Request;
     for op in txn.success.iter_mut().chain(&mut txn.failure) {
         match &mut op.request {
-            Some(Request::RequestRange(range)) => range.serializable = false,
-            Some(Request::RequestTxn(nested)) => forget_where_to_read(nested),
-            Some(Request::RequestPut(_) | Request::RequestDeleteRange(_)) | None => {}
+            Some(Request::RequestRange(range)) => {
+                (range.serializable, range.count_only) = (false, false);
+            }
+            Some(Request::RequestPut(put)) => put.prev_kv = false,
+            Some(Request::RequestDeleteRange(delete)) => delete.prev_kv = false,
+            Some(Request::RequestTxn(nested)) => forget_what_to_return(nested),
+            None => {}
         }
     }
 }

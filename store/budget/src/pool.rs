@@ -243,6 +243,11 @@ impl Charge {
             + vital_part(free, own - self.counted() + pool.held(&[*kind])).max(beside_others)
     }
 
+    /// How many more bytes work should take if it can also do with fewer.
+    pub fn spare_bytes(&self) -> usize {
+        self.bytes_max(0).saturating_sub(self.bytes) / 4
+    }
+
     /// Whether the connection may hold more bytes for work that could be postponed.
     pub fn has_spare_room(&self) -> bool {
         self.owner.as_ref().is_none_or(|(share, kind)| match kind {

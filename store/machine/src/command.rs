@@ -60,6 +60,15 @@ pub struct Range {
     pub max_create_revision: i64,
 }
 
+impl Range {
+    /// Whether the result is filtered by the revisions of its keys.
+    #[must_use]
+    pub fn has_filter(&self) -> bool {
+        let of_changes = [self.min_mod_revision, self.max_mod_revision];
+        of_changes != [0; 2] || [self.min_create_revision, self.max_create_revision] != [0; 2]
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum SortOrder {
     /// Sorts in ascending order, like `Ascend`, but may apply the limit before sorting, as in etcd.

@@ -15,6 +15,7 @@ mod cluster;
 mod command;
 mod compaction;
 mod compaction_hash;
+mod compared_values;
 mod digest;
 mod encoding;
 mod import;
@@ -22,6 +23,7 @@ mod index;
 mod inspect;
 mod kept_rows;
 mod lease;
+mod lists;
 mod machine;
 mod outcome;
 mod prefetch;
@@ -43,11 +45,13 @@ pub use command::{
     Range, SortOrder, SortTarget, Txn, TxnOp,
 };
 pub use compaction_hash::{HashSource, HashSpan, SpanHash};
+pub use compared_values::ComparedValues;
 pub use encoding::{DecodeError, RowHeader, RowRef, ValueHeader};
 pub use import::Import;
 pub use inspect::LiveKey;
 pub use kept_rows::KeptRows;
 pub use lease::{Lease, LeaseCheckpoint, LeaseCommand, LeaseGrant, LeaseOutcome, LeaseTable};
+pub use lists::List;
 pub use machine::Machine;
 pub use outcome::{
     Applied, Change, DeleteRangeOutcome, Event, EventKind, MetaKey, Outcome, PutOutcome,

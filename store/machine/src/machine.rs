@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
+
 use crate::alarm::{AlarmCommand, Alarms};
 use crate::auth::{Auth, AuthCommand, Requester};
 use crate::cluster::{Cluster, ClusterCommand, Version};
@@ -14,6 +16,7 @@ use crate::index::{Index, Seen};
 use crate::lease::LeaseTable;
 use crate::outcome::{Applied, Change, Event, MetaKey, Outcome, Rejection, TxnOutcome};
 use crate::row::{Revision, Rows};
+use crate::span::Span;
 use crate::txn;
 use crate::write::{Effects, Write};
 
@@ -140,6 +143,12 @@ impl Machine {
     #[must_use]
     pub fn key_count(&self) -> usize {
         self.index.len()
+    }
+
+    /// Number of live keys in a range, which is encoded as in [`Range`](crate::Range).
+    #[must_use]
+    pub fn count_keys(&self, key: &Bytes, range_end: &Bytes) -> usize {
+        self.index.count(&Span::new(key, range_end))
     }
 
     pub(crate) fn index(&self) -> &Index {

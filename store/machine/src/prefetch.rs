@@ -70,6 +70,11 @@ impl Machine {
     fn rows_of_txn(&self, txn: &Txn, touched: &dyn Fn() -> i64, rows: &mut Vec<Revision>) {
         for compare in &txn.compare {
             rows.extend(self.rows_of_compare(compare));
+            // Many comparisons may cover the same large range.
+            if !compare.range_end.is_empty() {
+                rows.sort_unstable();
+                rows.dedup();
+            }
         }
         for op in txn.success.iter().chain(&txn.failure) {
             match op {

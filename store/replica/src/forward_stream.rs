@@ -8,7 +8,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use detcd_api::peer::peer_client::PeerClient;
 use detcd_api::peer::{ForwardReply, ForwardRequest};
-use detcd_machine::{Command, DeleteRange, Txn, TxnOp};
 use detcd_runtime::Runtime;
 use detcd_transport::Channel;
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -18,32 +17,8 @@ use tonic::Streaming;
 
 /// Maximum number of commands that wait to be sent.
 const QUEUED_MAX: usize = 1024;
-/// A larger command gets its own call, so that it does not delay the commands after it.
-const COMMAND_BYTES_MAX: usize = 32 << 10;
-
-/// Whether a command is small and returns no range of keys. A large reply would delay all later replies on the stream.
-/// A transaction that reads many single keys with large values can still cause such a delay.
-pub(super) fn suits_stream(command: &Command, encoded_bytes: usize) -> bool {
-    let returns_range = match command {
-        Command::DeleteRange(delete) => delete_returns_range(delete),
-        Command::Txn(txn) => txn_returns_range(txn),
-        _ => false,
-    };
-    encoded_bytes <= COMMAND_BYTES_MAX && !returns_range
-}
-
-fn delete_returns_range(delete: &DeleteRange) -> bool {
-    delete.prev_kv && !delete.range_end.is_empty()
-}
-
-fn txn_returns_range(txn: &Txn) -> bool {
-    txn.success.iter().chain(&txn.failure).any(|op| match op {
-        TxnOp::Range(range) => !range.range_end.is_empty(),
-        TxnOp::Put(_) => false,
-        TxnOp::DeleteRange(delete) => delete_returns_range(delete),
-        TxnOp::Txn(nested) => txn_returns_range(nested),
-    })
-}
+/// A larger command gets its own call, so that it does not delay the commands after it. A reply has at most a few values.
+pub(super) const COMMAND_BYTES_MAX: usize = 32 << 10;
 
 #[derive(Default)]
 pub(super) struct ForwardStream {
@@ -139,22 +114,4 @@ fn take(waiting: &Waiting, id: u64) -> Option<oneshot::Sender<ForwardReply>> {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn large_commands_and_commands_that_return_ranges_get_their_own_calls() {
-        let nested = |op| Txn { failure: vec![op], ..Txn::default() };
-        for (range_end, prev_kv, suits) in
-            [("", true, true), ("z", false, true), ("z", true, false)]
-        {
-            let delete = DeleteRange { key: "a".into(), range_end: range_end.into(), prev_kv };
-            let command = Command::Txn(nested(TxnOp::Txn(nested(TxnOp::DeleteRange(delete)))));
-            assert_eq!(suits_stream(&command, COMMAND_BYTES_MAX), suits);
-            assert!(!suits_stream(&command, COMMAND_BYTES_MAX + 1));
-        }
-    }
 }

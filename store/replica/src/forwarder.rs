@@ -14,7 +14,6 @@ use detcd_api::peer::{
 };
 use detcd_convert as convert;
 use detcd_lease::TimeToLive;
-use detcd_machine::Command;
 use detcd_membership::reconfigure::{Change, ChangeError, change_to_peer, refusal_from_peer};
 use detcd_raft::leader_ops::LeaderError;
 use detcd_raft::peers::{Peers, Purpose};
@@ -24,7 +23,7 @@ use detcd_transport::Channel;
 use openraft_rt::Select2;
 use tonic::{Response, Status};
 
-use crate::forward_stream::{ForwardStream, suits_stream};
+use crate::forward_stream::{COMMAND_BYTES_MAX, ForwardStream};
 use crate::leader_tracker::LeaderTracker;
 use crate::read_proof::ReadProof;
 
@@ -80,7 +79,6 @@ impl<R: Runtime> Forwarder<R> {
     pub(crate) async fn forward(
         &self,
         leader: u64,
-        command: &Command,
         proposal: &Proposal,
         is_abandoned: Option<&AtomicBool>,
     ) -> Result<Reply, LeaderError> {
@@ -91,7 +89,7 @@ impl<R: Runtime> Forwarder<R> {
             recipient: leader,
             sender: self.leadership.member_id,
         };
-        let stream = suits_stream(command, request.command.len()).then_some(&self.stream);
+        let stream = (request.command.len() <= COMMAND_BYTES_MAX).then_some(&self.stream);
         let reply = match stream.and_then(|stream| stream.try_send(&request)) {
             Some(sent) => sent.reply().await.ok_or(LeaderError::LeadershipLost)?,
             None => Box::pin(self.forward_alone(request, is_abandoned)).await?,

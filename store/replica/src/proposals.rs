@@ -91,7 +91,7 @@ impl<R: Runtime> Proposals<R> {
     ) -> Result<Reply, LeaderError> {
         let (ticket, term) = (self.state.tickets().issue::<R>(), self.leadership.term());
         let proposal = Proposal::with_ticket(ticket.number(), by, command);
-        let forwarding = self.forwarder.forward(leader, command, &proposal, is_abandoned);
+        let forwarding = self.forwarder.forward(leader, &proposal, is_abandoned);
         let overdue = async {
             loop {
                 R::sleep(self.leadership.heartbeat()).await;

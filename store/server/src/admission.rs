@@ -1,26 +1,30 @@
 //! Decides whether a key-value request runs, and when.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use detcd_api::Error;
 use detcd_budget::{Account, Charge, Reason, Turn};
-use detcd_machine::{Command, CompareTarget, Range, Requester, SortTarget, Txn, TxnOp};
+use detcd_machine::{Command, Requester, Txn, TxnOp};
 use detcd_replica::{RangeError, Replica, Unavailable};
 use detcd_runtime::Runtime;
+use openraft_rt::Instant;
 use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Status};
 
 use super::client_limits::{ClientLimits, Growth};
-use super::{error_mapping, identity};
+use super::{demand, error_mapping, identity};
 
-/// A write may return this many single keys without being measured first.
-const FEW_VALUES: usize = 8;
+/// A smaller deletion is never refused, so that an operator can always free memory.
+const SMALL_DELETION_BYTES: u64 = 4 << 20;
+/// The charge of every call covers values of this size.
+const SMALL_VALUE_BYTES: usize = 4 << 10;
+/// How often a waiting write looks for free memory.
+const RECHECK: Duration = Duration::from_millis(100);
 
 pub(super) struct Caller {
     pub(super) by: Requester,
     pub(super) account: Account,
-    /// Whether an earlier attempt of this request has counted towards the rate limits.
-    pub(super) is_counted: bool,
 }
 
 impl Caller {
@@ -34,7 +38,7 @@ impl Caller {
         if let Requester::User { name, .. } = &by {
             account.set_user(name);
         }
-        Ok(Self { by, account, is_counted: false })
+        Ok(Self { by, account })
     }
 
     pub(super) fn read_error(&self, error: RangeError) -> Status {
@@ -87,47 +91,69 @@ impl<R: Runtime> Admission<R> {
             _ => TxnOp::Txn(Txn::default()),
         };
         let (growth, mut rows) = (self.check(caller, request).await?, Charge::default());
-        if loads_many_rows(command) {
+        let is_large = demand::is_large(command);
+        if is_large {
             let request = Txn { success: vec![request()], ..Txn::default() };
-            Box::pin(identity::permit(&self.replica, &caller.by, &request)).await?;
-            let charging = Box::pin(self.replica.state().charge_rows(request, &caller.account));
-            rows = charging.await.map_err(|error| caller.read_error(error.into()))?;
+            rows = Box::pin(self.charge_rows(caller, request)).await?;
+        }
+        let turn_bytes = bytes + rows.bytes();
+        if !is_large && demand::returns_values(command) && !caller.account.is_unlimited() {
+            rows = Box::pin(self.reserve_values(caller, command)).await?;
         }
         let patience = self.replica.config().request_timeout();
-        let turn = caller.account.write_turn(bytes + rows.bytes(), patience).await;
+        let turn = caller.account.write_turn(turn_bytes, patience).await;
         Ok((turn.ok_or(Error::Timeout)?, growth, rows))
     }
+
+    /// Waits for room for the response, because it is too late for that after the write.
+    async fn reserve_values(&self, caller: &Caller, command: &Command) -> Result<Charge, Status> {
+        let measured = self.replica.state().value_bytes(command).await;
+        let bytes = measured.map_err(|error| caller.read_error(error.into()))?;
+        Ok(if bytes <= SMALL_VALUE_BYTES {
+            Charge::default()
+        } else {
+            caller.account.reserve(bytes).await
+        })
+    }
+
+    async fn charge_rows(&self, caller: &Caller, request: Txn) -> Result<Charge, Status> {
+        identity::permit(&self.replica, &caller.by, &request).await?;
+        self.room_for_deletions(caller, &request).await?;
+        let charging = self.replica.state().charge_rows(request, &caller.account);
+        charging.await.map_err(|error| caller.read_error(error.into()))
+    }
+
+    /// A deletion may use all free memory, not only the budget, because a member applies and commits one at a time.
+    /// One that exhausted the memory would do so again after each restart.
+    async fn room_for_deletions(&self, caller: &Caller, request: &Txn) -> Result<(), Status> {
+        let (state, begin) = (self.replica.state(), R::Instant::now());
+        loop {
+            let bytes = state.with_machine(|it| demand::deletion_bytes(request, it)) as u64;
+            if bytes <= SMALL_DELETION_BYTES || R::free_memory().is_none_or(|free| bytes <= free) {
+                return Ok(());
+            }
+            caller.account.report(Reason::Memory);
+            if begin.elapsed() >= self.replica.config().request_timeout() {
+                return Err(Status::resource_exhausted(format!(
+                    "etcdserver: the deletion needs {} MiB of free memory; \
+                     delete fewer keys at a time, or add memory",
+                    bytes >> 20
+                )));
+            }
+            R::sleep(RECHECK).await;
+        }
+    }
 }
 
-fn returned_values(txn: &Txn) -> usize {
-    let values = |op: &TxnOp| match op {
-        TxnOp::Range(range) => usize::from(!range.count_only),
-        TxnOp::Put(put) => put.prev_kv.into(),
-        TxnOp::DeleteRange(delete) => delete.prev_kv.into(),
-        TxnOp::Txn(nested) => returned_values(nested),
-    };
-    txn.success.iter().chain(&txn.failure).map(values).sum()
-}
-
-fn loads_many_rows(command: &Command) -> bool {
-    fn in_range(range: &Range) -> bool {
-        let is_one = range.limit == 1 && range.sort_target != SortTarget::Value;
-        !(range.range_end.is_empty() || range.count_only || is_one)
+/// Waits until the member has memory for new revisions and leases, which stay until they are compacted or end.
+pub(super) async fn room_to_grow<R: Runtime>(replica: &Replica<R>) -> Result<(), Status> {
+    let mut waited = Duration::ZERO;
+    while replica.budget().is_nearly_out_of_memory() {
+        if waited >= replica.config().request_timeout() {
+            return Err(detcd_transport::lacks_memory());
+        }
+        R::sleep(RECHECK).await;
+        waited += RECHECK;
     }
-    fn in_txn(txn: &Txn) -> bool {
-        let mut of_ranges = txn.compare.iter().filter(|it| !it.range_end.is_empty());
-        of_ranges.any(|it| matches!(it.target, CompareTarget::Value(_)))
-            || txn.success.iter().chain(&txn.failure).any(|op| match op {
-                TxnOp::Range(range) => in_range(range),
-                TxnOp::Put(_) => false,
-                // A limited range also loads as many rows as the transaction deletes.
-                TxnOp::DeleteRange(delete) => !delete.range_end.is_empty(),
-                TxnOp::Txn(nested) => in_txn(nested),
-            })
-    }
-    match command {
-        Command::DeleteRange(delete) => delete.prev_kv && !delete.range_end.is_empty(),
-        Command::Txn(txn) => in_txn(txn) || returned_values(txn) > FEW_VALUES,
-        _ => false,
-    }
+    Ok(())
 }

@@ -19,13 +19,16 @@ pub(super) async fn requester<R: Runtime>(
 }
 
 /// Checks the permission for a request before the member works on it. Refuses only on a current state.
+///
+/// The permission still holds if the request is applied, because every change of users and roles outdates `by`.
 pub(super) async fn permit<R: Runtime>(
     replica: &Replica<R>,
     by: &Requester,
     request: &Txn,
 ) -> Result<(), Error> {
     let check = || replica.state().with_machine(|it| it.check_txn_permitted(by, request));
-    if check().is_ok() {
+    // A signed token may be newer than this member's state.
+    if replica.with_auth(|auth| auth.check_unchanged(by)).is_ok() && check().is_ok() {
         return Ok(());
     }
     replica.read_barrier().await.map_err(error_mapping::unavailable)?;

@@ -10,11 +10,11 @@ use detcd_api::etcdserverpb::response_op::Response::{
 };
 use detcd_api::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, PutRequest, PutResponse,
-    RangeRequest, RequestOp, TxnRequest, TxnResponse,
+    RangeRequest, RequestOp, TxnRequest,
 };
 use detcd_budget::Charge;
 use detcd_convert as convert;
-use detcd_machine::{Command, DeleteRange, Outcome, Requester, Txn, TxnOp};
+use detcd_machine::{Command, DeleteRange, Machine, Outcome, Requester, Txn, TxnOp, TxnOutcome};
 use detcd_replica::{Answer, Replica};
 use detcd_runtime::Runtime;
 use detcd_state::Delivery;
@@ -24,13 +24,14 @@ use prost::Message;
 use tonic::{Request, Response, Status};
 
 use super::abandoned::Abandoned;
-use super::admission::{Admission, Caller};
-use super::large_list::{LargeList, has_list, is_too_large};
+use super::admission::{Admission, Caller, room_to_grow};
+use super::lists::{self, Bare};
 use super::prefixes::Reads;
 use super::range_reply::{RangeReply, StreamReply};
 use super::txn_reply::TxnReply;
 use super::{
-    Limits, error_mapping, header, identity, range_stream, request_cost, slow_requests, validate,
+    Limits, demand, error_mapping, header, identity, range_stream, request_cost, slow_requests,
+    validate,
 };
 use crate::RpcResult;
 
@@ -71,6 +72,9 @@ impl<R: Runtime> KvService<R> {
         (bytes, cost): (usize, u64),
         command: Command,
     ) -> Result<(i64, Outcome), Status> {
+        if cost > 0 {
+            room_to_grow(&self.replica).await?;
+        }
         let admitted = self.admission.write(caller, &command, bytes).await?;
         // A write that a limit refuses must not raise the alarm.
         self.room(cost).await?;
@@ -84,14 +88,13 @@ fn accepted(answer: Answer) -> Result<(i64, Outcome), Error> {
     Ok((answer.revision, answer.outcome.map_err(error_mapping::rejection)?))
 }
 
-struct TxnCall<R: Runtime> {
+struct TxnCall {
     caller: Caller,
     path: Path,
     /// The size of the request.
     bytes: usize,
     /// The part of the quota that the request needs.
     cost: u64,
-    begin: R::Instant,
 }
 
 /// How a transaction is executed.
@@ -198,12 +201,11 @@ impl<R: Runtime> KvService<R> {
         self.limits().check_size(&request)?;
         let caller = Caller::identify(&self.replica, &metadata, extensions).await?;
         let (bytes, delete) = (request.encoded_len(), convert::delete_range(request));
-        let deleted = self.run_deletion(&caller, bytes, delete.clone()).await;
-        if is_too_large(&deleted) {
-            let caller = Caller { is_counted: true, ..caller };
+        if delete.prev_kv && !delete.range_end.is_empty() {
             return Box::pin(self.run_large_deletion(&caller, bytes, delete)).await;
         }
-        Ok(TxnReply::new(deleted?, caller.account.result()))
+        let (response, ..) = self.run_deletion(&caller, bytes, delete).await?;
+        Ok(TxnReply::new(response, caller.account.response(0)))
     }
 
     async fn run_large_deletion(
@@ -213,12 +215,15 @@ impl<R: Runtime> KvService<R> {
         delete: DeleteRange,
     ) -> Result<TxnReply, Status> {
         let bare = DeleteRange { prev_kv: false, ..delete.clone() };
-        let list =
-            LargeList::take(&mut [TxnOp::DeleteRange(delete)], &self.replica, caller).await?;
-        let list = list.ok_or_else(detcd_transport::exceeds_budget)?;
-        let mut response = self.run_deletion(caller, bytes, bare).await?;
-        let list = list.read(&mut response, &self.replica, caller).await?;
-        Ok(TxnReply::with_list(response, caller.account.result(), list))
+        let txn = Txn { success: vec![TxnOp::DeleteRange(delete)], ..Txn::default() };
+        identity::permit(&self.replica, &caller.by, &txn).await?;
+        let run = || async {
+            let (response, outcome, revision) =
+                self.run_deletion(caller, bytes, bare.clone()).await?;
+            let outcome = TxnOutcome { succeeded: true, responses: vec![outcome] };
+            Ok(Bare { response, outcome, revision })
+        };
+        lists::serve(self.replica.state(), caller, &txn, run).await
     }
 
     async fn run_deletion(
@@ -226,14 +231,15 @@ impl<R: Runtime> KvService<R> {
         caller: &Caller,
         bytes: usize,
         delete: DeleteRange,
-    ) -> Result<OpResponse, Status> {
-        match self.write(caller, (bytes, 0), Command::DeleteRange(delete)).await? {
-            (revision, Outcome::DeleteRange(outcome)) => {
-                let header = header::at(&self.replica, revision);
-                Ok(ResponseDeleteRange(convert::delete_range_response(&outcome, header)))
-            }
-            (_, other) => Err(mismatch("DeleteRange", &other)),
-        }
+    ) -> Result<(OpResponse, Outcome, i64), Status> {
+        let (revision, outcome) =
+            self.write(caller, (bytes, 0), Command::DeleteRange(delete)).await?;
+        let Outcome::DeleteRange(deletion) = &outcome else {
+            return Err(mismatch("DeleteRange", &outcome));
+        };
+        let response =
+            convert::delete_range_response(deletion, header::at(&self.replica, revision));
+        Ok((ResponseDeleteRange(response), outcome, revision))
     }
 
     pub(super) async fn txn(&self, request: Request<TxnRequest>) -> Result<TxnReply, Status> {
@@ -251,57 +257,55 @@ impl<R: Runtime> KvService<R> {
         }
         let caller = Caller::identify(&self.replica, &metadata, extensions).await?;
         let (bytes, cost) = (request.encoded_len(), request_cost::txn(&request));
-        let (mut call, txn) = (TxnCall { caller, path, bytes, cost, begin }, convert::txn(request));
-        let copy = has_list(&txn).then(|| txn.clone());
-        let reply = match (self.run_txn(&call, txn).await, copy) {
-            (ran, Some(txn)) if is_too_large(&ran) => {
-                call.caller.is_counted = true;
-                Box::pin(self.run_large_txn(&call, txn)).await
-            }
-            (ran, _) => ran.map(|(response, rows)| TxnReply::new(ResponseTxn(response), rows)),
+        let (call, txn) = (TxnCall { caller, path, bytes, cost }, convert::txn(request));
+        let read = (path != Path::Propose).then(|| txn.clone());
+        let reply = if demand::is_large_txn(&txn) {
+            Box::pin(self.run_large_txn(&call, txn)).await
+        } else {
+            self.run_txn(&call, txn).await.map(|(bare, rows)| TxnReply::new(bare.response, rows))
         };
+        if let Some(txn) = &read {
+            slow_requests::note_read(&self.replica, begin, "read-only txn ", txn, String::new);
+        }
         if let (Ok(_), Some(timed)) = (&reply, timed) {
             timed.succeeded();
         }
         reply
     }
 
-    async fn run_large_txn(&self, call: &TxnCall<R>, mut txn: Txn) -> Result<TxnReply, Status> {
-        let (replica, caller) = (&self.replica, &call.caller);
-        let on_success = LargeList::take(&mut txn.success, replica, caller).await?;
-        let on_failure = LargeList::take(&mut txn.failure, replica, caller).await?;
-        let (mut response, rows) = self.run_txn(call, txn).await?;
-        let Some(list) = (if response.succeeded { on_success } else { on_failure }) else {
-            return Ok(TxnReply::new(ResponseTxn(response), rows));
-        };
-        // A connection's other results count twice against a read's room.
-        if call.path != Path::Propose
-            && !caller.account.could_hold(list.held_bytes + 2 * rows.bytes())
-        {
-            return Err(detcd_transport::exceeds_budget());
+    async fn run_large_txn(&self, call: &TxnCall, txn: Txn) -> Result<TxnReply, Status> {
+        let caller = &call.caller;
+        if call.path == Path::Propose {
+            identity::permit(&self.replica, &caller.by, &txn).await?;
+        } else {
+            let check = |machine: &Machine| machine.check_txn_permitted(&caller.by, &txn);
+            self.replica.state().with_machine(check).map_err(error_mapping::auth)?;
         }
-        let own = response.responses.get_mut(list.position).and_then(|it| it.response.as_mut());
-        let list = list.read(own.ok_or(Error::Timeout)?, replica, caller).await?;
-        Ok(TxnReply::with_list(ResponseTxn(response), rows, list))
+        let run = || async { Ok(self.run_txn(call, txn.without_lists()).await?.0) };
+        lists::serve(self.replica.state(), caller, &txn, run).await
     }
 
-    async fn run_txn(&self, call: &TxnCall<R>, txn: Txn) -> Result<(TxnResponse, Charge), Status> {
-        let &TxnCall { ref caller, path, bytes, cost, begin } = call;
+    /// Also returns a charge for the response.
+    async fn run_txn(&self, call: &TxnCall, txn: Txn) -> Result<(Bare, Charge), Status> {
+        let &TxnCall { ref caller, path, bytes, cost } = call;
         let mut rows = caller.account.result();
         let answer = match path {
-            Path::Propose => self.write(caller, (bytes, cost), Command::Txn(txn)).await?,
+            Path::Propose => {
+                rows = caller.account.response(0);
+                self.write(caller, (bytes, cost), Command::Txn(txn)).await?
+            }
             Path::Linearizable | Path::Serializable => {
                 self.admission.check(caller, || TxnOp::Txn(txn.clone())).await?;
                 let answer =
                     self.replica.read_txn_for(&caller.by, &txn, &caller.account, &mut rows).await;
-                slow_requests::note_read(&self.replica, begin, "read-only txn ", &txn, String::new);
                 accepted(answer.map_err(|error| caller.read_error(error))?)?
             }
         };
         match answer {
             (revision, Outcome::Txn(outcome)) => {
                 let header = header::at(&self.replica, revision);
-                Ok((convert::txn_response(&outcome, header), rows))
+                let response = ResponseTxn(convert::txn_response(&outcome, header));
+                Ok((Bare { response, outcome, revision }, rows))
             }
             (_, other) => Err(mismatch("Txn", &other)),
         }

@@ -17,7 +17,9 @@ use prost::{DecodeError, Message};
 use tonic::Status;
 
 /// The number of the field `kvs` in `RangeResponse`.
-pub(super) const KVS: u32 = 2;
+const KVS: u32 = 2;
+/// The number of the field `prev_kv` in `PutResponse`.
+pub(super) const PREV_KV: u32 = 2;
 /// The number of the field `prev_kvs` in `DeleteRangeResponse`.
 pub(super) const PREV_KVS: u32 = 3;
 /// The number of the field `range_response` in `RangeStreamResponse`.
@@ -50,10 +52,10 @@ impl RangeReply {
         Self::in_field(KVS, header, range)
     }
 
-    /// Only the key-values, as the end of a `DeleteRangeResponse`.
-    pub(super) fn prev_kvs(mut range: ChargedRange) -> Self {
+    /// Only the key-values, as the last `field` of the response to a write.
+    pub(super) fn previous(field: u32, mut range: ChargedRange) -> Self {
         range.answer.count = 0;
-        Self::in_field(PREV_KVS, None, range)
+        Self::in_field(field, None, range)
     }
 
     fn in_field(field: u32, header: Option<ResponseHeader>, range: ChargedRange) -> Self {
@@ -76,6 +78,10 @@ impl RangeReply {
             part: Charge::default(),
             _whole: charge,
         }
+    }
+
+    pub(super) fn is_deferred(&self) -> bool {
+        self.deferred.is_some()
     }
 
     /// The response for a caller inside the member.

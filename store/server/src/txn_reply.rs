@@ -1,101 +1,67 @@
-//! Encodes the response to a transaction or a deletion in parts, so that its values are in memory only once.
+//! Encodes the response to a transaction or a deletion, and inserts the lists that were read separately.
 
 use std::collections::VecDeque;
 use std::task::{Context, Poll};
 
 use detcd_api::etcdserverpb::response_op::Response;
-use detcd_api::etcdserverpb::{DeleteRangeResponse, RangeResponse, ResponseOp, TxnResponse};
-use detcd_api::mvccpb::KeyValue;
 use detcd_budget::Charge;
+use detcd_state::ChargedRange;
 use detcd_transport::Reply;
 use prost::Message;
 use tonic::Status;
 
-use super::range_reply::{KVS, PART_BYTES, PREV_KVS, RangeReply, begin_field, field_len};
+use super::range_reply::{PART_BYTES, PREV_KV, PREV_KVS, RangeReply, begin_field, field_len};
 
 /// The number of the field `responses` in `TxnResponse`.
 const RESPONSES: u32 = 3;
 
-/// The last fields of the response to a deletion, or to the operation at `position` of a transaction.
-pub(super) struct List {
-    pub(super) position: usize,
-    pub(super) fields: RangeReply,
-}
-
 pub(super) struct TxnReply {
-    /// A small response, which needs no pieces.
+    /// The response to a small request, which needs no pieces.
     whole: Option<Response>,
     pieces: VecDeque<Piece>,
     size: usize,
-    rows: Charge,
-    /// The rows need at most this much memory. They need less if several operations return the same ones.
-    unsent_bytes: usize,
+    part_size: usize,
+    _rows: Charge,
 }
 
 enum Piece {
     /// Fields of the message that is being encoded.
     Fields(Response),
-    /// The elements of the list with this number.
-    KeyValues(u32, std::vec::IntoIter<KeyValue>),
-    Operations(std::vec::IntoIter<ResponseOp>),
-    /// The number and the size of a field whose content follows.
-    Begin(u32, usize),
-    /// The fields of a [`List`], and their unsent bytes.
+    /// The beginning of an operation's response: its field in `ResponseOp`, and its size.
+    Operation(u32, usize),
+    /// The last fields of an operation's response, and their unsent bytes.
     List(Box<RangeReply>, usize),
 }
 
 impl TxnReply {
-    /// `rows` is empty after a write, whose charge has ended with its turn.
+    /// `rows` may be empty after a write, whose charge has ended with its turn.
     pub(super) fn new(response: Response, mut rows: Charge) -> Self {
         let (_, size) = field_and_size(&response);
-        if size < PART_BYTES {
-            return Self {
-                whole: Some(response),
-                pieces: VecDeque::new(),
-                size,
-                unsent_bytes: 0,
-                rows,
-            };
-        }
-        if rows.bytes() == 0 {
-            rows.set(size);
-        }
-        let mut reply = Self {
-            whole: None,
+        rows.set(rows.bytes().max(size));
+        Self {
+            whole: Some(response),
             pieces: VecDeque::new(),
             size,
-            unsent_bytes: size.max(rows.bytes()),
-            rows,
-        };
-        reply.split(response);
-        reply
-    }
-
-    pub(super) fn with_list(mut response: Response, mut rows: Charge, list: List) -> Self {
-        let (mut size, listed) = (field_and_size(&response).1, list.fields.size());
-        rows.set(rows.bytes().max(size));
-        let fields = (listed > 0).then(|| Piece::List(Box::new(list.fields), listed));
-        let mut pieces = VecDeque::new();
-        if let Response::ResponseTxn(TxnResponse { responses, .. }) = &mut response {
-            let mut later = responses.split_off(list.position).into_iter();
-            let own = later.next().and_then(|it| it.response).expect("the list has an operation");
-            let (field, bare) = field_and_size(&own);
-            let whole = field_len(field, bare + listed);
-            size += field_len(RESPONSES, whole) - field_len(RESPONSES, field_len(field, bare));
-            pieces.extend([Piece::Begin(RESPONSES, whole), Piece::Begin(field, bare + listed)]);
-            pieces.push_back(Piece::Fields(own));
-            pieces.extend(fields.into_iter().chain([Piece::Operations(later)]));
-        } else {
-            size += listed;
-            pieces.extend(fields);
+            part_size: usize::MAX,
+            _rows: rows,
         }
-        let unsent_bytes = size + rows.bytes();
-        let mut reply = Self { whole: None, pieces, size, unsent_bytes, rows };
-        reply.split(response);
-        reply
     }
 
-    /// The response for a caller inside the member.
+    /// `lists` has an element for each read, put and deletion in `response`.
+    pub(super) fn with_lists(
+        response: Response,
+        mut lists: impl Iterator<Item = Option<ChargedRange>>,
+        rows: Charge,
+    ) -> Self {
+        let mut pieces = VecDeque::new();
+        let size = add_pieces(response, &mut lists, &mut pieces);
+        // A response that fits into one part is expected in one, but a deferred list can begin a new part.
+        let is_deferred = |it: &Piece| matches!(it, Piece::List(list, _) if list.is_deferred());
+        let part_size = if pieces.iter().any(is_deferred) { size } else { usize::MAX };
+        Self { whole: None, pieces, size, part_size: part_size.min(PART_BYTES), _rows: rows }
+    }
+
+    /// The response for a caller inside the member, whose lists are never deferred.
     pub(super) fn decoded<M: Message + Default>(mut self) -> M {
         let mut bytes = Vec::with_capacity(self.size);
         while bytes.len() < self.size {
@@ -103,29 +69,39 @@ impl TxnReply {
         }
         M::decode(&bytes[..]).expect("this member has encoded the response")
     }
+}
 
-    /// Puts the pieces of `response` before all others.
-    fn split(&mut self, mut response: Response) {
-        let list = match &mut response {
-            Response::ResponseRange(range) => {
-                let RangeResponse { header, kvs, more, count } = std::mem::take(range);
-                range.header = header;
-                let tail = RangeResponse { more, count, ..RangeResponse::default() };
-                self.pieces.push_front(Piece::Fields(Response::ResponseRange(tail)));
-                Some(Piece::KeyValues(KVS, kvs.into_iter()))
-            }
-            Response::ResponsePut(_) => None,
-            Response::ResponseDeleteRange(DeleteRangeResponse { prev_kvs, .. }) => {
-                Some(Piece::KeyValues(PREV_KVS, std::mem::take(prev_kvs).into_iter()))
-            }
-            Response::ResponseTxn(TxnResponse { responses, .. }) => {
-                Some(Piece::Operations(std::mem::take(responses).into_iter()))
-            }
-        };
-        for piece in list.into_iter().chain([Piece::Fields(response)]) {
-            self.pieces.push_front(piece);
+/// Returns the size of the added pieces.
+fn add_pieces(
+    mut response: Response,
+    lists: &mut impl Iterator<Item = Option<ChargedRange>>,
+    pieces: &mut VecDeque<Piece>,
+) -> usize {
+    let (mut operations, mut next_list) = (Vec::new(), || lists.next().flatten());
+    let list = match &mut response {
+        Response::ResponseRange(range) => {
+            next_list().map(|list| RangeReply::new(std::mem::take(range).header, list))
         }
+        Response::ResponsePut(_) => next_list().map(|it| RangeReply::previous(PREV_KV, it)),
+        Response::ResponseDeleteRange(_) => {
+            next_list().map(|it| RangeReply::previous(PREV_KVS, it))
+        }
+        Response::ResponseTxn(txn) => {
+            operations = std::mem::take(&mut txn.responses);
+            None
+        }
+    };
+    let (mut size, listed) = (field_and_size(&response).1, list.as_ref().map_or(0, Reply::size));
+    pieces.push_back(Piece::Fields(response));
+    pieces.extend(list.map(|list| Piece::List(Box::new(list), listed)));
+    for response in operations.into_iter().filter_map(|operation| operation.response) {
+        let (position, (field, _)) = (pieces.len(), field_and_size(&response));
+        pieces.push_back(Piece::Operation(field, 0));
+        let own = add_pieces(response, lists, pieces);
+        pieces[position] = Piece::Operation(field, own);
+        size += field_len(RESPONSES, field_len(field, own));
     }
+    size + listed
 }
 
 impl Reply for TxnReply {
@@ -134,7 +110,7 @@ impl Reply for TxnReply {
     }
 
     fn part_size(&self) -> usize {
-        if self.whole.is_some() { usize::MAX } else { PART_BYTES }
+        self.part_size
     }
 
     fn poll_part(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Status>> {
@@ -149,41 +125,25 @@ impl Reply for TxnReply {
         if let Some(response) = self.whole.take() {
             return encode(&response, buffer);
         }
-        // Half of the buffer is left for the last element.
         let start = buffer.len();
-        while buffer.len() - start < PART_BYTES / 2
+        while buffer.len() - start < PART_BYTES
             && let Some(piece) = self.pieces.pop_front()
         {
             match piece {
                 Piece::Fields(response) => encode(&response, buffer),
-                Piece::Begin(field, size) => begin_field(field, size, buffer),
+                Piece::Operation(field, size) => {
+                    begin_field(RESPONSES, field_len(field, size), buffer);
+                    begin_field(field, size, buffer);
+                }
                 Piece::List(mut fields, unsent) => {
                     let end = buffer.len() + unsent;
                     fields.append_part(buffer);
                     if buffer.len() < end {
-                        self.pieces.push_front(Piece::List(fields, end - buffer.len()));
-                        break;
-                    }
-                }
-                Piece::KeyValues(field, mut list) => {
-                    let Some(kv) = list.next() else { continue };
-                    self.pieces.push_front(Piece::KeyValues(field, list));
-                    prost::encoding::message::encode(field, &kv, buffer);
-                }
-                Piece::Operations(mut list) => {
-                    let Some(operation) = list.next() else { continue };
-                    self.pieces.push_front(Piece::Operations(list));
-                    begin_field(RESPONSES, operation.encoded_len(), buffer);
-                    if let Some(response) = operation.response {
-                        let (field, size) = field_and_size(&response);
-                        begin_field(field, size, buffer);
-                        self.split(response);
+                        return self.pieces.push_front(Piece::List(fields, end - buffer.len()));
                     }
                 }
             }
         }
-        self.unsent_bytes -= buffer.len() - start;
-        self.rows.set(self.rows.bytes().min(self.unsent_bytes));
     }
 }
 
@@ -208,7 +168,14 @@ fn encode(response: &Response, buffer: &mut Vec<u8>) {
 
 #[cfg(test)]
 pub(super) mod tests {
-    use detcd_api::etcdserverpb::{PutResponse, ResponseHeader};
+    use std::sync::Arc;
+
+    use detcd_api::etcdserverpb::{
+        DeleteRangeResponse, PutResponse, RangeResponse, ResponseHeader, ResponseOp, TxnResponse,
+    };
+    use detcd_api::mvccpb::KeyValue;
+    use detcd_convert::messages::key_value_from;
+    use detcd_state::{KeyValues, RangeAnswer};
     use proptest::collection::vec;
     use proptest::prelude::*;
 
@@ -233,10 +200,7 @@ pub(super) mod tests {
             }
         });
         let txn = |inner: BoxedStrategy<Response>| {
-            let operations = vec(
-                proptest::option::weighted(0.9, inner).prop_map(|response| ResponseOp { response }),
-                0..4,
-            );
+            let operations = vec(inner.prop_map(|it| ResponseOp { response: Some(it) }), 0..4);
             (operations, any::<bool>()).prop_map(|(responses, succeeded)| TxnResponse {
                 header: None,
                 succeeded,
@@ -248,15 +212,39 @@ pub(super) mod tests {
             .boxed())
     }
 
+    /// Moves the key-values of `txn` to `lists`.
+    fn take_lists(txn: &mut TxnResponse, lists: &mut Vec<Option<ChargedRange>>) {
+        for response in txn.responses.iter_mut().filter_map(|it| it.response.as_mut()) {
+            let (kvs, more, count) = match response {
+                Response::ResponseRange(it) => (std::mem::take(&mut it.kvs), it.more, it.count),
+                Response::ResponsePut(it) => (Vec::from_iter(it.prev_kv.take()), false, 1),
+                Response::ResponseDeleteRange(it) => (std::mem::take(&mut it.prev_kvs), false, 1),
+                Response::ResponseTxn(nested) => {
+                    take_lists(nested, lists);
+                    continue;
+                }
+            };
+            let kvs = Vec::from_iter(kvs.into_iter().map(|kv| Arc::new(key_value_from(kv))));
+            let is_listed = !kvs.is_empty() || more;
+            let answer = RangeAnswer { revision: 0, kvs: KeyValues::Shared(kvs), more, count };
+            let list = ChargedRange { answer, deferred: None, charge: Charge::default() };
+            lists.push(is_listed.then_some(list));
+        }
+    }
+
     proptest! {
         #[test]
         fn the_parts_are_small_and_form_the_generated_message(txn in transactions(PART_BYTES)) {
-            let mut reply = TxnReply::new(Response::ResponseTxn(txn.clone()), Charge::default());
+            let (mut bare, mut lists) = (txn.clone(), Vec::new());
+            take_lists(&mut bare, &mut lists);
+            let mut reply =
+                TxnReply::with_lists(Response::ResponseTxn(bare), lists.into_iter(), Charge::default());
             let mut joined = Vec::new();
             while joined.len() < reply.size() {
-                let before = joined.len();
-                reply.append_part(&mut joined);
-                prop_assert!((1..2 * PART_BYTES).contains(&(joined.len() - before)));
+                let mut part = Vec::with_capacity(PART_BYTES);
+                reply.append_part(&mut part);
+                prop_assert!((1..3 * PART_BYTES).contains(&part.len()));
+                joined.extend(part);
             }
             prop_assert!(joined == txn.encode_to_vec());
         }

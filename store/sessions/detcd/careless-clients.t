@@ -21,7 +21,7 @@ The tools name the client.
   $ etcdctl top -n 1 | grep -o 'default: slows 127.0.0.1:[0-9]* (limit)'
   default: slows 127.0.0.1:* (limit) (glob)
 
-A range of any size arrives, also through the gateway. A sort by value needs all values at once.
+A range of any size arrives, also through the gateway, sorted by value, or several times in a transaction.
 
   $ head -c 750000 /dev/urandom | base64 -w 0 >value
   $ for key in $(seq 40); do etcdctl put /large/$key <value; done | uniq
@@ -31,8 +31,10 @@ A range of any size arrives, also through the gateway. A sort by value needs all
   $ curl -sSf 127.0.0.1:2379/v3/kv/range -d '{"key": "L2xhcmdlLw==", "range_end": "L2xhcmdlMA=="}' |
   >   jq -c '[.count, (.kvs | length), ([.kvs[].value | length] | unique)]'
   ["40",40,[1333336]]
-  $ try get /large/ --prefix --sort-by VALUE
-  the result exceeds the free memory budget; read fewer keys at a time, or raise --memory-budget-bytes
+  $ etcdctl get /large/ --prefix --sort-by VALUE --print-value-only | wc -c
+  40000040
+  $ printf '\nget /large/ --prefix\nput /other value\nget /large/ --prefix\n\n\n' | etcdctl txn | grep -c ^/large/
+  80
   $ stop etcd
 
 A user's rate leaves other users alone. A restarted member counts the existing bytes.

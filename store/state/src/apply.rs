@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use detcd_budget::Account;
 use detcd_machine::{
-    AlarmCommand, AlarmKind, Applied, Command, Machine, Requester, Revision, Row, Rows,
+    AlarmCommand, AlarmKind, Applied, Command, ComparedValues, Machine, Requester, Revision, Row,
+    Rows,
 };
 use detcd_runtime::Runtime;
 use detcd_storage::{Error, LastApplied};
@@ -51,10 +53,12 @@ impl<R: Runtime> State<R> {
         // The lock is released while the rows are fetched from storage. That is safe: only this task applies commands,
         // so the set of rows that `command` needs cannot change in the meantime.
         let needed = self.with_machine(|machine| machine.rows_needed(command));
-        let rows = if needed.is_empty() {
-            BTreeMap::new()
-        } else {
-            self.storage.fetch_all(needed).await?
+        let rows = match command {
+            _ if needed.is_empty() => BTreeMap::new(),
+            Command::Txn(txn) if let Some(compared) = ComparedValues::of(txn) => {
+                Box::pin(self.fetch_compared(&needed, &compared)).await?
+            }
+            _ => self.storage.fetch_all(needed).await?,
         };
         let fetched = Fetched { rows };
         let mut core = self.write_core();
@@ -99,6 +103,25 @@ impl<R: Runtime> State<R> {
             self.compaction.notify_one();
         }
         Ok(Advanced { position, revision: applied.revision, digest, applied: Some(applied) })
+    }
+
+    /// Like `fetch_all`, but keeps only the substitutes of the rows.
+    async fn fetch_compared(
+        &self,
+        needed: &[Revision],
+        compared: &ComparedValues,
+    ) -> Result<BTreeMap<Revision, Row>, Error> {
+        let mut rows = BTreeMap::new();
+        while let rest @ [_, ..] = &needed[rows.len()..] {
+            let step = match self.storage.fetch_step(rest, &Account::default()).await? {
+                Some(step) => step,
+                // This reports the missing row as damage.
+                None => self.storage.fetch_all(rest.to_vec()).await?,
+            };
+            let substitute = |(at, row)| (at, compared.substitute(&row).unwrap_or(row));
+            rows.extend(step.into_iter().map(substitute));
+        }
+        Ok(rows)
     }
 
     fn advance_mark(&self, position: Position, change: Option<MembershipStep>) -> Advanced {

@@ -10,6 +10,7 @@ use detcd_budget::{Account, Charge};
 use detcd_machine::Revision;
 use detcd_runtime::Runtime;
 use detcd_storage::Frozen;
+use openraft_rt::Select2;
 use tokio::sync::mpsc;
 
 use super::key_values::{KeyValues, Protobuf};
@@ -30,16 +31,32 @@ pub(super) struct Source<R: Runtime> {
     pub(super) revisions: Vec<Revision>,
     pub(super) account: Account,
     pub(super) part_bytes: usize,
+    /// The encoded length of each key-value.
+    pub(super) lens: Arc<Vec<usize>>,
 }
 
 impl Deferred {
-    pub(super) fn start<R: Runtime>(source: Source<R>, lens: Vec<usize>) -> Self {
-        let (lens, (sender, parts)) = (Arc::new(lens), mpsc::channel(1));
-        let deferred = Self { lens: Arc::clone(&lens), parts };
-        drop(R::spawn(async move {
-            R::select2(sender.closed(), source.send(&lens, &sender)).await;
-        }));
-        deferred
+    /// Serves the sources one after the other, so that a later one takes no memory that an earlier one waits for.
+    pub(super) fn start<R: Runtime>(sources: Vec<Source<R>>) -> Vec<Self> {
+        let connect = |source: Source<R>| {
+            let (sender, parts) = mpsc::channel(1);
+            (Self { lens: Arc::clone(&source.lens), parts }, (source, sender))
+        };
+        let (all, sources): (Vec<_>, Vec<_>) = sources.into_iter().map(connect).unzip();
+        if !sources.is_empty() {
+            drop(R::spawn(async move {
+                for (source, sender) in sources {
+                    let sent = R::select2(sender.closed(), source.send(&sender)).await;
+                    drop(source);
+                    if let Select2::Second(None) = sent {
+                        return None;
+                    }
+                    R::timeout(PART_TIME_MAX, sender.closed()).await.ok()?;
+                }
+                Some(())
+            }));
+        }
+        all
     }
 
     /// The encoded length of each key-value.
@@ -54,8 +71,8 @@ impl Deferred {
 }
 
 impl<R: Runtime> Source<R> {
-    async fn send(&self, lens: &[usize], sender: &mpsc::Sender<Part>) -> Option<()> {
-        let mut end = 0;
+    async fn send(&self, sender: &mpsc::Sender<Part>) -> Option<()> {
+        let (lens, mut end) = (&self.lens, 0);
         while end < lens.len() {
             let (start, mut bytes) = (end, 0);
             while end < lens.len() && bytes < self.part_bytes.max(1) {

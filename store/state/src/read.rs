@@ -26,8 +26,10 @@ const BARE_KEY_BYTES: usize = 200;
 const KEPT_CHUNKS_MAX: usize = 512;
 /// The read of a single key reserves one chunk, up to this size. A chunk may be unlimited.
 const RESERVED_BYTES_MAX: usize = 1 << 20;
-/// A smaller range is never deferred, because its response is sent in one part.
+/// A smaller response is never deferred, because it is sent in one part.
 const DEFERRED_BYTES_MIN: usize = 64 << 10;
+/// The memory of a deferred range besides its keys. Keeping a smaller range costs less.
+pub(super) const SOURCE_BYTES: usize = 4 << 10;
 
 #[derive(Debug, Clone)]
 pub struct RangeAnswer {
@@ -50,15 +52,13 @@ pub struct ChargedRange {
 }
 
 impl ChargedRange {
-    fn new(answer: RangeAnswer, deferred: Option<Deferred>, charge: &mut Charge) -> Self {
-        charge.settle();
-        Self { answer, deferred, charge: std::mem::take(charge) }
-    }
-
     fn first_len(&self) -> usize {
         if self.answer.kvs.count() > 0 { self.answer.kvs.encoded_len(0) } else { 0 }
     }
 }
+
+/// A range, and the source of its key-values if they did not fit into memory.
+pub(super) type Read<R> = (RangeAnswer, Option<Source<R>>);
 
 /// How the caller can use the key-values of a range.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -161,57 +161,105 @@ impl<R: Runtime> State<R> {
         for _ in 0..ATTEMPTS_MAX {
             let epoch = self.settled().await;
             charge.set(0);
-            if let Some((answer, deferred)) = self.try_range(range, terms, charge, epoch).await?
-                && self.is_still(epoch)
-            {
-                return Ok(ChargedRange::new(answer, deferred, charge));
-            }
+            let (reader, _pin, revision) = {
+                let core = self.read_core();
+                let reader = RangeReader::new(&core.machine, range)?;
+                let pin = self.pin(reader.revision());
+                (reader, pin, core.machine.revision())
+            };
+            let read = self.read_rows((reader, revision), range, terms, charge, epoch).await?;
+            let Some(read) = read.filter(|_| self.is_still(epoch)) else { continue };
+            let (answer, deferred) = match read {
+                (answer, None) => (answer, None),
+                read => {
+                    let range = self.deliver(vec![read], charge).remove(0);
+                    (range.answer, range.deferred)
+                }
+            };
+            charge.settle();
+            return Ok(ChargedRange { answer, deferred, charge: std::mem::take(charge) });
         }
         Err(ReadError::Replaced)
     }
 
-    /// Makes one attempt to read the range. `None` if a snapshot replaced the state during the read.
-    async fn try_range(
+    /// Begins to read the deferred key-values. `charge` keeps counting the memory of all ranges.
+    pub(super) fn deliver(&self, reads: Vec<Read<R>>, charge: &mut Charge) -> Vec<ChargedRange> {
+        let (answers, sources): (Vec<_>, Vec<_>) =
+            reads.into_iter().map(|(answer, source)| ((answer, source.is_some()), source)).unzip();
+        let sources = Vec::from_iter(sources.into_iter().flatten());
+        // These rows wait for a commit, so they are in memory anyway. Several ranges may share them.
+        let uncommitted: usize = sources.iter().map(|source| source.rows.memory_bytes()).sum();
+        charge.set(charge.bytes() + uncommitted.min(self.sizes().pending_bytes));
+        charge.settle();
+        let mut started = Deferred::start(sources).into_iter();
+        let range = |(answer, is_deferred)| {
+            let deferred = if is_deferred { started.next() } else { None };
+            ChargedRange { answer, deferred, charge: Charge::default() }
+        };
+        answers.into_iter().map(range).collect()
+    }
+
+    /// Reads the range that `reader` has pinned, and adds its memory to `charge`. `None` if a snapshot replaced the
+    /// state during the read.
+    pub(super) async fn read_rows(
         &self,
+        (mut reader, revision): (RangeReader, i64),
         range: &Range,
         (account, delivery): (&Account, Delivery),
         charge: &mut Charge,
         epoch: u64,
-    ) -> Result<Option<(RangeAnswer, Option<Deferred>)>, ReadError> {
-        let (mut reader, _pin, revision) = {
-            let core = self.read_core();
-            let reader = RangeReader::new(&core.machine, range)?;
-            let pin = self.pin(reader.revision());
-            (reader, pin, core.machine.revision())
-        };
-        let Some(wanted) = self.select(&mut reader, range, (account, charge), epoch).await? else {
+    ) -> Result<Option<Read<R>>, ReadError> {
+        let earlier = charge.bytes();
+        let Some(mut wanted) = self.select(&mut reader, range, (account, charge), epoch).await?
+        else {
             return Ok(None);
         };
-        let (is_plain, listed) = (reader.returns_rows_as_they_are(), charge.bytes());
-        let delivery = if is_plain { delivery } else { Delivery::Whole };
-        if !is_plain || wanted.len() <= self.sizes().chunk_rows {
-            let keep = |bytes| Ok(self.keep(charge, bytes, delivery)?);
-            match self.storage.values_for(&wanted, account, keep).await {
+        let RangeOutcome { more, count, .. } = reader.totals();
+        let answer = |kvs| RangeAnswer { revision, kvs: KeyValues::Shared(kvs), more, count };
+        if range.keys_only && range.sort_target != SortTarget::Value {
+            return Ok(Some((answer(reader.finish().kvs), None)));
+        }
+        // The boxed futures are large and rarely needed. Boxing them keeps the future of every range small.
+        if range.sort_target == SortTarget::Value {
+            let listed = charge.bytes();
+            let keep = |bytes| Ok(self.keep(charge, (listed, bytes), Delivery::InParts)?);
+            match Box::pin(self.storage.values_for(&wanted, account, keep)).await {
                 Ok(Some(rows)) if self.is_still(epoch) => {
                     reader.accept(rows);
-                    let RangeOutcome { kvs, more, count } = reader.finish();
-                    let answer = RangeAnswer { revision, kvs: KeyValues::Shared(kvs), more, count };
-                    return Ok(Some((answer, None)));
+                    let kvs = reader.finish().kvs;
+                    let size = |kv: &Arc<KeyValue>| BARE_KEY_BYTES + kv.key.len() + kv.value.len();
+                    charge.set(earlier + kvs.iter().map(size).sum::<usize>());
+                    return Ok(Some((answer(kvs), None)));
                 }
                 Ok(_) => return Ok(None),
+                Err(ReadError::Exhausted(_)) => charge.set(listed),
+                Err(error) => return Err(error),
+            }
+            let per_key = (listed - earlier) / wanted.len().max(1);
+            let sorted = Box::pin(self.sort_by_value(wanted, range, (account, charge), epoch));
+            let Some(sorted) = sorted.await? else { return Ok(None) };
+            charge.set(earlier + per_key * sorted.len());
+            wanted = sorted;
+        }
+        drop(reader);
+        if range.keys_only {
+            let keys = Box::pin(self.without_values(wanted, account)).await?;
+            return Ok(keys.map(|keys| (answer(keys), None)));
+        }
+        let listed = charge.bytes();
+        if wanted.len() <= self.sizes().chunk_rows {
+            let keep = |bytes| Ok(self.keep(charge, (listed, bytes), delivery)?);
+            match self.storage.values_for(&wanted, account, keep).await {
+                Ok(rows) => return Ok(rows.map(|rows| (answer(rows), None))),
                 Err(ReadError::Exhausted(_)) if delivery == Delivery::InParts => charge.set(listed),
                 Err(error) => return Err(error),
             }
         }
-        let RangeOutcome { kvs, more, count } = reader.totals();
-        drop(reader);
-        let answer = RangeAnswer { revision, kvs: KeyValues::Shared(kvs), more, count };
-        // This future is large and rarely needed. Boxing it keeps the future of every range small.
-        Box::pin(self.pack(answer, wanted, (account, delivery), charge)).await
+        Box::pin(self.pack(answer(Vec::new()), wanted, (account, delivery), charge)).await
     }
 
     /// Walks the index, and returns the rows that the reader still needs.
-    async fn select(
+    pub(super) async fn select(
         &self,
         reader: &mut RangeReader,
         range: &Range,
@@ -220,6 +268,7 @@ impl<R: Runtime> State<R> {
     ) -> Result<Option<Vec<Revision>>, ReadError> {
         let (chunk_rows, mut wanted, mut turn) = (self.sizes().chunk_rows, Vec::new(), None);
         let key_bytes = if range.keys_only { BARE_KEY_BYTES } else { LISTED_KEY_BYTES };
+        let (earlier, mut peak_keys) = (charge.bytes(), 1);
         loop {
             // An error means that the revision being read is gone. `pin` protects it from compaction, so a snapshot
             // must have replaced the state. The caller retries.
@@ -228,14 +277,20 @@ impl<R: Runtime> State<R> {
             };
             drop(turn.take());
             let listed = reader.selected_count() * key_bytes + reader.copied_key_bytes();
-            charge.grow(listed.saturating_sub(charge.bytes()))?;
+            charge.grow((earlier + listed).saturating_sub(charge.bytes()))?;
+            peak_keys = peak_keys.max(reader.selected_count());
             let is_full = match chunk {
                 Chunk::Rows(revisions) => {
                     wanted.extend_from_slice(&revisions);
                     revisions.len() >= chunk_rows
                 }
                 Chunk::Again => true,
-                Chunk::Done => return Ok(Some(wanted)),
+                Chunk::Done => {
+                    // A sort with a limit has dropped its other candidates.
+                    let per_key = (charge.bytes() - earlier) / peak_keys;
+                    charge.set(earlier + per_key * reader.selected_count());
+                    return Ok(Some(wanted));
+                }
             };
             // Normally, all rows are fetched together at the end, so that each database block is read only once. A
             // keys-only read fetches after every chunk instead, so that it never holds all values in memory.
@@ -281,10 +336,11 @@ impl<R: Runtime> State<R> {
         revisions: Vec<Revision>,
         (account, delivery): (&Account, Delivery),
         charge: &mut Charge,
-    ) -> Result<Option<(RangeAnswer, Option<Deferred>)>, ReadError> {
+    ) -> Result<Option<Read<R>>, ReadError> {
         let listed = charge.bytes();
-        let keep =
-            |bytes| self.keep(charge, bytes, delivery).inspect_err(|_| charge.set(listed)).is_ok();
+        let keep = |bytes| {
+            self.keep(charge, (listed, bytes), delivery).inspect_err(|_| charge.set(listed)).is_ok()
+        };
         match self.storage.packed_values_for::<Protobuf>(&revisions, account, keep).await? {
             None => Ok(None),
             Some(Wanted::Kept(rows)) => {
@@ -292,21 +348,27 @@ impl<R: Runtime> State<R> {
             }
             Some(Wanted::Measured { .. }) if delivery == Delivery::Whole => Err(Exhausted.into()),
             Some(Wanted::Measured { lens, rows }) => {
-                // These rows wait for a commit, so they are in memory anyway.
-                charge.set(listed + rows.memory_bytes());
+                charge.set(listed + SOURCE_BYTES);
                 let (account, part_bytes) = (account.clone(), self.sizes().chunk_bytes);
-                let source = Source { rows: rows.into(), revisions, account, part_bytes };
-                Ok(Some((answer, Some(Deferred::start(source, lens)))))
+                let (rows, lens) = (rows.into(), lens.into());
+                Ok(Some((answer, Some(Source { rows, revisions, account, part_bytes, lens }))))
             }
         }
     }
 
-    /// Charges for more rows. Rows that can be read again get only spare memory.
-    fn keep(&self, charge: &mut Charge, bytes: usize, delivery: Delivery) -> Result<(), Exhausted> {
+    /// Charges for more `bytes` of the rows that follow the `listed` bytes. Rows that can be read again get only spare
+    /// memory.
+    fn keep(
+        &self,
+        charge: &mut Charge,
+        (listed, bytes): (usize, usize),
+        delivery: Delivery,
+    ) -> Result<(), Exhausted> {
         let total = charge.bytes() + bytes;
+        let is_small = total <= DEFERRED_BYTES_MIN || total - listed <= SOURCE_BYTES;
         let is_spare =
             charge.has_spare_room() && total / KEPT_CHUNKS_MAX <= self.sizes().chunk_bytes;
-        if delivery == Delivery::InParts && total > DEFERRED_BYTES_MIN && !is_spare {
+        if delivery == Delivery::InParts && !is_small && !is_spare {
             return Err(Exhausted);
         }
         charge.grow(bytes)

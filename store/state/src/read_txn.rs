@@ -1,9 +1,9 @@
 //! Loads the rows of transactions within the memory budget.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use detcd_budget::{Account, Charge};
-use detcd_machine::{Command, DeleteRange, Outcome, Range, Revision, Row, Txn, TxnOp};
+use detcd_machine::{Command, ComparedValues, Outcome, Revision, Row, Txn};
 use detcd_runtime::Runtime;
 
 use super::apply::Fetched;
@@ -11,8 +11,6 @@ use super::{Answer, ReadError, State};
 
 /// The memory of a row or of its message, besides the key and the value.
 const ROW_OVERHEAD_BYTES: usize = 200;
-/// The memory of a deleted key until its commit: its event, its change and its tombstone.
-const DELETION_BYTES: usize = 600;
 
 impl<R: Runtime> State<R> {
     /// Executes a read-only transaction and returns the result with its revision. Starts over if a concurrent write
@@ -46,8 +44,7 @@ impl<R: Runtime> State<R> {
         charge: &mut Charge,
     ) -> Result<Option<Answer>, ReadError> {
         let (_range, _room) = (account.begin_range().await, account.reserve(0).await);
-        self.charge_keys(txn, charge).await?;
-        let command = Command::Txn(txn.clone());
+        let (command, compared) = (Command::Txn(txn.clone()), ComparedValues::of(txn));
         let mut rows = BTreeMap::new();
         let mut epoch = self.settled().await;
         for _ in 0..self.sizes().txn_attempts {
@@ -73,7 +70,8 @@ impl<R: Runtime> State<R> {
             };
             // Writes that are applied during this fetch may change which rows the transaction needs. The next iteration
             // checks again and fetches the missing ones.
-            self.load(&missing, account, charge, |step| rows.extend(step)).await?;
+            let keep = |step| rows.extend(step);
+            self.load((&missing, compared.as_ref()), account, charge, keep).await?;
             if !self.is_still(epoch) {
                 rows.clear();
                 epoch = self.settled().await;
@@ -102,81 +100,41 @@ impl<R: Runtime> State<R> {
         account: &Account,
         charge: &mut Charge,
     ) -> Result<(), ReadError> {
-        let _range = account.begin_range().await;
-        self.charge_keys(txn, charge).await?;
-        // The leader sends a follower the outcome as one message, so rows count each time they are returned.
-        let needed = |txn| self.with_machine(|machine| machine.rows_needed(&Command::Txn(txn)));
-        let mut others = needed(txn.clone());
-        for range in [ranges(txn), repeated_gets(txn)].concat() {
-            let own = needed(Txn { success: vec![TxnOp::Range(range.clone())], ..Txn::default() });
-            if !range.range_end.is_empty() {
-                others.retain(|revision| own.binary_search(revision).is_err());
-            }
-            self.load(&own, account, charge, drop).await?;
-        }
-        self.load(&others, account, charge, drop).await
+        let needed = self.with_machine(|machine| machine.rows_needed(&Command::Txn(txn.clone())));
+        let _range = if needed.is_empty() { None } else { account.begin_range().await };
+        self.load((&needed, ComparedValues::of(txn).as_ref()), account, charge, drop).await
     }
 
-    /// Charges for the keys that the ranges return, even those that need no rows. The current count is cheap, and
-    /// a range at an older revision is charged for its rows.
-    async fn charge_keys(&self, txn: &Txn, charge: &mut Charge) -> Result<(), ReadError> {
-        for range in ranges(txn) {
-            let current = Range { count_only: true, revision: 0, ..range.clone() };
-            let count = Box::pin(self.unmetered_range(&current)).await?.count;
-            let keys = if range.limit > 0 { count.min(range.limit) } else { count };
-            charge.grow(keys as usize * ROW_OVERHEAD_BYTES)?;
-        }
-        // A deletion without `prev_kv` is never refused, because it frees memory.
-        for op in txn.operations() {
-            if let TxnOp::DeleteRange(DeleteRange { key, range_end, prev_kv: true }) = op {
-                let (key, range_end) = (key.clone(), range_end.clone());
-                let current = Range { key, range_end, count_only: true, ..Range::default() };
-                let count = Box::pin(self.unmetered_range(&current)).await?.count;
-                charge.grow(count as usize * DELETION_BYTES)?;
-            }
-        }
-        Ok(())
+    /// The size of the few rows that `command` would load now.
+    pub async fn value_bytes(&self, command: &Command) -> Result<usize, ReadError> {
+        let needed = self.with_machine(|machine| machine.rows_needed(command));
+        let mut size = Charge::default();
+        self.load((&needed, None), &Account::default(), &mut size, drop).await?;
+        Ok(size.bytes())
     }
 
-    /// Passes the rows at the sorted `revisions` to `take`. Ends early if a row is gone.
+    /// Passes the rows at the sorted `revisions` to `take`, or their substitutes. Ends early if a row is gone.
     async fn load(
         &self,
-        mut revisions: &[Revision],
+        (mut revisions, compared): (&[Revision], Option<&ComparedValues>),
         account: &Account,
         charge: &mut Charge,
         mut take: impl FnMut(BTreeMap<Revision, Row>),
     ) -> Result<(), ReadError> {
         charge.grow(revisions.len() * ROW_OVERHEAD_BYTES)?;
         while !revisions.is_empty()
-            && let Some(rows) = self.storage.fetch_step(revisions, account).await?
+            && let Some(mut rows) = self.storage.fetch_step(revisions, account).await?
         {
-            let size = |row: &Row| match row {
-                Row::Value(kv) => kv.key.len() + kv.value.len(),
-                Row::Tombstone { key } => key.len(),
-            };
-            charge.grow(rows.values().map(size).sum())?;
+            for row in rows.values_mut() {
+                match (compared.and_then(|it| it.substitute(row)), &*row) {
+                    (Some(substitute), _) => *row = substitute,
+                    (None, Row::Value(kv)) => charge.grow(kv.key.len() + kv.value.len())?,
+                    (None, Row::Tombstone { key }) => charge.grow(key.len())?,
+                }
+            }
             revisions = &revisions[rows.len()..];
             take(rows);
         }
         Ok(())
     }
-}
-
-/// The operations that may return many keys.
-fn ranges(txn: &Txn) -> Vec<&Range> {
-    let all = txn.operations().into_iter().filter_map(|op| match op {
-        TxnOp::Range(range) if !range.range_end.is_empty() && !range.count_only => Some(range),
-        _ => None,
-    });
-    all.collect()
-}
-
-/// The reads of a single key that an earlier operation reads too.
-fn repeated_gets(txn: &Txn) -> Vec<&Range> {
-    let mut seen = BTreeSet::new();
-    let all = txn.operations().into_iter().filter_map(|op| match op {
-        TxnOp::Range(get) if get.range_end.is_empty() && !seen.insert(&get.key) => Some(get),
-        _ => None,
-    });
-    all.collect()
 }

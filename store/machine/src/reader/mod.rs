@@ -18,6 +18,7 @@ pub(crate) use self::request::is_cut_before_sorting;
 use self::request::{Request, SortKey};
 use crate::command::Range;
 use crate::index::{Index, Keys, Seen};
+use crate::lists::List;
 use crate::machine::Machine;
 use crate::outcome::{RangeOutcome, Rejection};
 use crate::row::{KeyValue, Revision};
@@ -39,6 +40,8 @@ pub enum Chunk {
 pub struct RangeReader {
     request: Request,
     pinned: i64,
+    /// The last change that the reader sees. It is later than `pinned` only between the writes of a transaction.
+    last_seen: Revision,
     /// The part of the range whose keys are not visited yet; `None` after the last key.
     unwalked: Option<Span>,
     /// Number of keys in the range at revision `pinned`. `None` if the index cannot compute that number directly; the
@@ -79,6 +82,7 @@ impl RangeReader {
         Self {
             request,
             pinned,
+            last_seen: Revision { main: pinned, sub: i64::MAX },
             unwalked: (!is_counted).then_some(span),
             count,
             met: 0,
@@ -88,6 +92,19 @@ impl RangeReader {
             awaited: Vec::new(),
             copied_key_bytes: 0,
         }
+    }
+
+    /// Reads the state that an operation of a transaction has seen. Unlike [`Self::new`], this accepts a compacted
+    /// revision as long as its rows exist.
+    pub fn of_list(machine: &Machine, list: &List) -> Result<Self, Rejection> {
+        let List { ref range, unseen, count } = *list;
+        let pinned = if range.revision > 0 { range.revision } else { unseen.main - 1 };
+        machine.visible(pinned)?;
+        let mut reader = Self { count, ..Self::pinned_at(machine.index(), pinned, range) };
+        if range.revision <= 0 {
+            reader.last_seen = Revision { sub: unseen.sub - 1, ..unseen };
+        }
+        Ok(reader)
     }
 
     /// The pinned revision. Compaction must keep the rows that are visible at this revision until the reader has
@@ -131,10 +148,10 @@ impl RangeReader {
         assert_eq!(rows.len(), self.awaited.len(), "not the rows that were asked for");
         for (slot, row) in std::mem::take(&mut self.awaited).into_iter().zip(rows) {
             assert!(
-                row.mod_revision <= self.pinned,
-                "row of revision {} in a read at {}",
+                row.mod_revision <= self.last_seen.main,
+                "row of revision {} in a read at {:?}",
                 row.mod_revision,
-                self.pinned
+                self.last_seen
             );
             self.slots[slot] =
                 Some(if self.request.drops_values_early() { bare(&row) } else { row });
@@ -194,7 +211,6 @@ impl RangeReader {
         // Deleted keys can be skipped only if nothing was written after the pinned revision. After a later write, a key
         // that is deleted now may have existed at the pinned revision.
         let keys = if index.newest() <= self.pinned { Keys::Live } else { Keys::All };
-        let bound = Revision { main: self.pinned, sub: i64::MAX };
         let direction = self.request.direction();
         let mut looked_at = 0;
         let mut last: Option<&[u8]> = None;
@@ -205,7 +221,7 @@ impl RangeReader {
             }
             looked_at += 1;
             last = Some(key);
-            if let Some(seen) = history.seen_at(bound) {
+            if let Some(seen) = history.seen_at(self.last_seen) {
                 is_over = self.meet(key, seen);
             }
             if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }

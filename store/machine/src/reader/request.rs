@@ -129,13 +129,7 @@ impl Request {
 /// Without a sort order and revision filters, etcd takes the first `limit` + 1 keys in key order and sorts only those
 /// keys. etcd 3.7.1 still does this, and clients can observe it.
 pub(crate) fn is_cut_before_sorting(range: &Range) -> bool {
-    let filters = [
-        range.min_mod_revision,
-        range.max_mod_revision,
-        range.min_create_revision,
-        range.max_create_revision,
-    ];
-    range.sort_order == SortOrder::None && filters.iter().all(|bound| *bound == 0)
+    range.sort_order == SortOrder::None && !range.has_filter()
 }
 
 impl Bounds {

@@ -2,12 +2,11 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed test panics")]
 
-use std::cmp::Ordering::{Greater, Less};
 use std::time::Duration;
 
 use bytes::Bytes;
 use detcd_api::Client;
-use detcd_api::etcdserverpb::range_request::SortTarget;
+use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::*;
 use detcd_api::mvccpb::KeyValue;
@@ -155,65 +154,154 @@ fn large_writes_reads_and_events_wait_for_each_other() {
     }
 }
 
-/// A transaction with one list of twice the budget, among small operations on the same keys.
-async fn large_list(cluster: Cluster, host: ClientHost) {
-    use response_op::Response::{ResponseDeleteRange, ResponseRange};
-    let client = connect(&host).await;
+type Pairs = Vec<(Bytes, Bytes)>;
+
+/// Draws operations, and applies them to `data`. Adds the key-values that each must return to `lists`.
+fn draw_branch(data: &mut Data, is_writing: bool, lists: &mut Vec<Pairs>) -> Vec<RequestOp> {
+    let RangeRequest { key, range_end, .. } = data.range.clone();
+    let draw = |_| {
+        let any = R::random_u64() as usize % data.pairs.len().max(1);
+        let (op, list): (RequestOp, _) = match pick(&[0, 0, 1, 2, 3, 4, 5]) {
+            1 => {
+                let (limit, mut sorted) = (pick(&[0, 3]), data.pairs.clone());
+                sorted.sort_by(|a, b| b.1.cmp(&a.1));
+                sorted.truncate(if limit > 0 { limit as usize } else { usize::MAX });
+                let (sort_target, sort_order) =
+                    (SortTarget::Value.into(), SortOrder::Descend.into());
+                (
+                    RangeRequest { sort_target, sort_order, limit, ..data.range.clone() }.into(),
+                    sorted,
+                )
+            }
+            2 if is_writing && !data.pairs.is_empty() => {
+                let pair = data.pairs.remove(any);
+                let deletion = DeleteRangeRequest::key(pair.0.clone());
+                (DeleteRangeRequest { prev_kv: true, ..deletion }.into(), vec![pair])
+            }
+            3 if is_writing && pick(&[true, false, false]) => {
+                let (key, range_end) = (key.clone(), range_end.clone());
+                let deletion = DeleteRangeRequest { key, range_end, prev_kv: true };
+                (deletion.into(), std::mem::take(&mut data.pairs))
+            }
+            4 if is_writing => {
+                let success = draw_branch(data, pick(&[false, true]), lists);
+                return vec![TxnRequest { success, ..Default::default() }.into()];
+            }
+            5 => {
+                let gets = Vec::from_iter(data.pairs.iter().cycle().skip(any).take(15).cloned());
+                lists.extend(gets.iter().map(|pair| vec![pair.clone()]));
+                return gets.into_iter().map(|(key, _)| RangeRequest::key(key).into()).collect();
+            }
+            _ => (data.range.clone().into(), data.pairs.clone()),
+        };
+        lists.push(list);
+        vec![op]
+    };
+    (0..pick(&[1, 2, 3])).flat_map(draw).collect()
+}
+
+fn returned(txn: TxnResponse) -> Vec<Pairs> {
+    use response_op::Response::{ResponseDeleteRange, ResponseRange, ResponseTxn};
+    let pairs = |kvs: Vec<KeyValue>| vec![kvs.into_iter().map(|kv| (kv.key, kv.value)).collect()];
+    let lists = |op: ResponseOp| match op.response {
+        Some(ResponseRange(it)) if it.more == (it.count > it.kvs.len() as i64) => pairs(it.kvs),
+        Some(ResponseDeleteRange(it)) if it.deleted == it.prev_kvs.len() as i64 => {
+            pairs(it.prev_kvs)
+        }
+        Some(ResponseTxn(nested)) => returned(nested),
+        other => panic!("{other:?}"),
+    };
+    txn.responses.into_iter().flat_map(lists).collect()
+}
+
+/// Transactions compare and return twice the budget, several times over. Another client compacts all the time.
+async fn large_transactions(cluster: Cluster, host: ClientHost) {
+    let (client, compactor) = (connect(&host).await, connect(&host).await);
     let mut data = Data::write(&client, "data", 2 * BUDGET_BYTES).await;
     R::sleep(SECOND).await;
     let before = cluster.host(1).take_usage().unwrap().live_bytes;
-    let RangeRequest { key, range_end, .. } = data.range.clone();
-    let deletion = DeleteRangeRequest { key, range_end, prev_kv: true };
-    let get = RequestOp::from(RangeRequest::key(data.pairs[0].0.clone()));
-    for is_last in [false, false, false, true] {
-        if is_last && pick(&[false, true]) {
-            data.expect(client.kv().delete_range(deletion).await.unwrap().into_inner().prev_kvs);
-            break;
+    let transactions = async {
+        let RangeRequest { key, range_end, .. } = data.range.clone();
+        for _ in 0..3 {
+            let compare = Compare {
+                key: key.clone(),
+                range_end: range_end.clone(),
+                result: compare::CompareResult::Greater.into(),
+                target: compare::CompareTarget::Value.into(),
+                target_union: Some(compare::TargetUnion::Value(pick(&["0", "00001"]).into())),
+            };
+            let Some(compare::TargetUnion::Value(target)) = &compare.target_union else { panic!() };
+            let holds = !data.pairs.is_empty() && data.pairs.iter().all(|it| it.1 > target);
+            let mut lists = Vec::new();
+            let branch = draw_branch(&mut data, pick(&[false, true, true]), &mut lists);
+            let txn =
+                TxnRequest { compare: vec![compare], success: branch.clone(), failure: branch };
+            let response = client.kv().txn(txn).await.unwrap().into_inner();
+            assert!(response.succeeded == holds && returned(response) == lists);
         }
-        let mut branch = vec![get.clone(); pick(&[0, 1, 2])];
-        let removal = DeleteRangeRequest::key(data.pairs.last().unwrap().0.clone());
-        let order = if is_last { None } else { pick(&[None, Some(Less), Some(Greater)]) };
-        if order == Some(Less) {
-            branch.push(removal.clone().into());
-            data.pairs.pop();
+        let deletion = DeleteRangeRequest { key, range_end, prev_kv: true };
+        data.expect(client.kv().delete_range(deletion).await.unwrap().into_inner().prev_kvs);
+    };
+    let compactions = async {
+        loop {
+            let put = compactor.kv().put(PutRequest::new("other", "")).await.unwrap().into_inner();
+            let request =
+                CompactionRequest { revision: put.header.unwrap().revision, physical: false };
+            compactor.kv().compact(request).await.unwrap();
         }
-        let position = branch.len();
-        branch.push(if is_last { deletion.clone().into() } else { data.range.clone().into() });
-        branch.push(if order == Some(Greater) { removal.into() } else { get.clone() });
-        let compare = vec![Compare::created_at("absent", pick(&[0, 1]))];
-        let txn = TxnRequest { compare, success: branch.clone(), failure: branch };
-        let mut responses = client.kv().txn(txn).await.unwrap().into_inner().responses;
-        assert_eq!(responses.len(), position + 2);
-        let (count, kvs) = match responses.remove(position).response {
-            Some(ResponseRange(it)) => (it.count, it.kvs),
-            Some(ResponseDeleteRange(it)) => (it.deleted, it.prev_kvs),
-            other => panic!("{other:?}"),
-        };
-        assert_eq!(count, data.pairs.len() as i64);
-        data.expect(kvs);
-        data.pairs.pop_if(|_| order == Some(Greater));
-    }
+    };
+    R::select2(transactions, compactions).await;
     let held = cluster.host(1).take_usage().unwrap().peak_bytes - before;
     assert!((held as usize) < 3 * BUDGET_BYTES / 2, "the client takes {held} bytes");
 }
 
 #[test]
-fn a_transaction_or_a_deletion_returns_more_than_the_budget() {
+fn transactions_and_deletions_return_more_than_the_budget() {
     for seed in 0..10 {
-        with_small_budget(seed, large_list);
+        with_small_budget(seed, large_transactions);
     }
 }
 
 #[test]
-fn two_sorts_that_fit_only_alone_do_not_wait_for_each_other() {
+fn small_writes_wait_for_room_for_their_previous_values() {
+    with_small_budget(1, |cluster, host| async move {
+        let client = connect(&host).await;
+        let data = Data::write(&client, "data", 4 * BUDGET_BYTES).await;
+        R::sleep(SECOND).await;
+        let before = cluster.host(1).take_usage().unwrap().live_bytes;
+        let delete = async |(key, _): (Bytes, Bytes)| {
+            let request = DeleteRangeRequest { prev_kv: true, ..DeleteRangeRequest::key(key) };
+            client.kv().delete_range(request).await.unwrap().into_inner().prev_kvs
+        };
+        let mut previous = Vec::new();
+        for pairs in data.pairs.chunks(200) {
+            previous.extend(join_all(Vec::from_iter(pairs.iter().cloned().map(delete))).await);
+        }
+        data.expect(previous.concat());
+        let held = cluster.host(1).take_usage().unwrap().peak_bytes - before;
+        assert!((held as usize) < 2 * BUDGET_BYTES, "the client takes {held} bytes");
+    });
+}
+
+#[test]
+fn a_write_whose_keys_would_not_fit_changes_nothing() {
     with_small_budget(1, |_, host| async move {
         let client = connect(&host).await;
-        let data = Data::write(&client, "data", 5 * BUDGET_BYTES / 8).await;
-        let more = Data::write(&client, "more", 5 * BUDGET_BYTES / 8).await;
-        let sorted =
-            |it: Data| RangeRequest { sort_target: SortTarget::Value.into(), ..it.range }.into();
-        let txn = TxnRequest { success: [data, more].map(sorted).into(), ..Default::default() };
-        assert_eq!(client.kv().txn(txn).await.unwrap_err().code(), Code::ResourceExhausted);
+        for batch in 0..10 {
+            let put = |at| PutRequest::new(format!("{batch}/{at:01000}"), "").into();
+            let txn = TxnRequest { success: (0..100).map(put).collect(), ..Default::default() };
+            client.kv().txn(txn).await.unwrap();
+        }
+        let keys = RangeRequest { keys_only: true, min_mod_revision: 1, ..RangeRequest::all() };
+        let first =
+            RangeRequest { limit: 1, sort_target: SortTarget::Create.into(), ..keys.clone() };
+        for (list, code, count) in [(keys, Code::ResourceExhausted, 0), (first, Code::Ok, 1)] {
+            let success = [vec![PutRequest::new("new", "").into()], vec![list.into(); 6]].concat();
+            let answer = client.kv().txn(TxnRequest { success, ..Default::default() }).await;
+            assert_eq!(answer.map_or_else(|status| status.code(), |_| Code::Ok), code);
+            let found = client.kv().range(RangeRequest::key("new")).await.unwrap();
+            assert_eq!(found.into_inner().count, count);
+        }
     });
 }
 

@@ -54,8 +54,8 @@ impl<R: Runtime> Comparison<R> {
                 (self.sightings().clone(), self.raised());
             since.retain(|id, _| sighted.contains(id));
             if replica.leader() == Some(own) {
-                // An alarm may be raised again for a new difference, which the last check has not seen. That check waits
-                // for the open disputes, because it would restart their comparison.
+                // An alarm may be raised again for a new difference, which the last check has not seen. The new check
+                // waits for the open disputes, because it would restart their comparison.
                 let last_alarm = replica.state().last_corrupt_alarm();
                 let is_unexplained = last_alarm > checked_alarm && sighted.is_empty();
                 if is_unexplained || !raised.is_subset(&checked) {

@@ -50,7 +50,7 @@ impl<R: Runtime> ClientLimits<R> {
     pub(crate) async fn admit(
         &self,
         replica: &Replica<R>,
-        Caller { by, account, is_counted }: &Caller,
+        Caller { by, account }: &Caller,
         request: Txn,
     ) -> Result<Vec<Growth>, Status> {
         let operations = request.operations();
@@ -77,7 +77,7 @@ impl<R: Runtime> ClientLimits<R> {
                 ))
             };
             // The steps of locks and elections have no account. A refused step would leave its key behind.
-            if let Some(per_second) = limit.rate.filter(|_| !account.is_unlimited() && !is_counted)
+            if let Some(per_second) = limit.rate.filter(|_| !account.is_unlimited())
                 && !rate.take(per_second, self.begin.elapsed())
             {
                 return Err(refuse(

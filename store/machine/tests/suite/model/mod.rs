@@ -5,13 +5,13 @@ mod naive;
 mod program;
 
 use detcd_machine::{
-    Applied, Command, EventKind, Machine, Range, RangeOutcome, RangeReader, Rejection, Revision,
-    Row,
+    Applied, Command, Compact, EventKind, Machine, Outcome, Range, RangeOutcome, RangeReader,
+    Rejection, Revision, Row, Txn, TxnOutcome,
 };
 use proptest::prelude::*;
 
 use self::naive::{Model, Seen};
-use self::program::{Action, action, resolve_command, resolve_range};
+use self::program::{Action, action, resolve_command, resolve_range, resolve_txn};
 use crate::support::Store;
 
 /// A machine, its model, and the open readers.
@@ -29,6 +29,21 @@ struct Open {
     survived_restart: bool,
 }
 
+fn add_lists(txn: &mut TxnOutcome, lists: &mut dyn Iterator<Item = Option<RangeOutcome>>) {
+    for outcome in &mut txn.responses {
+        if let Outcome::Txn(nested) = outcome {
+            add_lists(nested, lists);
+        } else if let Some(mut list) = lists.next().expect("each operation has an element") {
+            match outcome {
+                Outcome::Range(range) => *range = list,
+                Outcome::Put(put) => put.prev_kv = list.kvs.pop(),
+                Outcome::DeleteRange(deletion) => deletion.prev_kvs = list.kvs,
+                other => panic!("{other:?} has no list"),
+            }
+        }
+    }
+}
+
 impl World {
     fn new() -> Self {
         Self {
@@ -44,6 +59,9 @@ impl World {
             Action::Apply(command) => {
                 let command = resolve_command(command, &self.model);
                 self.apply(&command);
+            }
+            Action::ApplyAndList { txn, keys_max } => {
+                self.apply_and_list(&resolve_txn(txn, &self.model), *keys_max);
             }
             Action::CompactStep { keys_max } => self.compact_step(*keys_max),
             Action::Read { range, keys_max } => {
@@ -94,6 +112,26 @@ impl World {
         };
         assert_eq!(self.seen(&applied), expected);
         self.check_previous(&applied);
+    }
+
+    fn apply_and_list(&mut self, txn: &Txn, keys_max: usize) {
+        let oldest = self.model.compacted.max(1);
+        let applied = self.store.apply(&mut self.machine, &Command::Txn(txn.without_lists()));
+        let expected = self.model.apply(&Command::Txn(txn.clone()));
+        let Ok(Outcome::Txn(mut outcome)) = applied.outcome else {
+            return assert_eq!(applied.outcome, expected, "{txn:?}");
+        };
+        self.apply(&Command::Compact(Compact { revision: applied.revision }));
+        let pinned = self.readers.iter().map(|open| open.reader.revision()).fold(oldest, i64::min);
+        self.store.keep(&self.machine.compact_step(usize::MAX, Some(pinned)));
+        let mut lists = txn.lists(&outcome, applied.revision).into_iter().map(|list| {
+            let mut reader = RangeReader::of_list(&self.machine, &list?).expect("it is pinned");
+            while !self.store.advance(&self.machine, &mut reader, keys_max).expect("it is pinned") {
+            }
+            Some(reader.finish())
+        });
+        add_lists(&mut outcome, &mut lists);
+        assert_eq!(Ok(Outcome::Txn(outcome)), expected, "{txn:?}");
     }
 
     /// The events with their previous key-values, which are read from the store.

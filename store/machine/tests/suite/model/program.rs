@@ -16,6 +16,11 @@ use super::naive::Model;
 #[derive(Debug, Clone)]
 pub(crate) enum Action {
     Apply(Command),
+    /// Applies a transaction without its lists, compacts the history, and then reads the lists.
+    ApplyAndList {
+        txn: Txn,
+        keys_max: usize,
+    },
     CompactStep {
         keys_max: usize,
     },
@@ -80,7 +85,7 @@ pub(crate) fn resolve_command(command: &Command, model: &Model) -> Command {
     }
 }
 
-fn resolve_txn(txn: &Txn, model: &Model) -> Txn {
+pub(crate) fn resolve_txn(txn: &Txn, model: &Model) -> Txn {
     let resolve_op = |op: &TxnOp| match op {
         TxnOp::Range(range) => TxnOp::Range(resolve_range(range, model)),
         TxnOp::Txn(nested) => TxnOp::Txn(resolve_txn(nested, model)),
@@ -290,6 +295,8 @@ pub(crate) fn action() -> impl Strategy<Value = Action> {
     let keys_max = || prop_oneof![3 => 1usize..4, 1 => Just(usize::MAX)];
     prop_oneof![
         20 => command().prop_map(Action::Apply),
+        6 => (prop_oneof![txn(), write_then_read()], keys_max())
+            .prop_map(|(txn, keys_max)| Action::ApplyAndList { txn, keys_max }),
         8 => (1usize..5).prop_map(|keys_max| Action::CompactStep { keys_max }),
         8 => (range(), keys_max()).prop_map(|(range, keys_max)| Action::Read { range, keys_max }),
         4 => range().prop_map(|range| Action::Open { range }),

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use detcd_machine::{
-    Applied, Change, Chunk, Command, KeyValue, Machine, MetaKey, Range, RangeOutcome, RangeReader,
-    Rejection, Requester, Restorer, Revision, Row, RowRef, Rows,
+    Applied, Change, Chunk, Command, ComparedValues, KeyValue, Machine, MetaKey, Range,
+    RangeOutcome, RangeReader, Rejection, Requester, Restorer, Revision, Row, RowRef, Rows,
 };
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -21,12 +21,14 @@ pub(crate) struct Store {
 struct Named<'a> {
     store: &'a Store,
     names: BTreeSet<Revision>,
+    compared: Option<ComparedValues>,
 }
 
 impl Rows for Named<'_> {
     fn row(&self, revision: Revision) -> Option<Row> {
         assert!(self.names.contains(&revision), "{revision:?} was not named as needed");
-        self.store.row(revision)
+        let row = self.store.row(revision)?;
+        Some(self.compared.as_ref().and_then(|it| it.substitute(&row)).unwrap_or(row))
     }
 }
 
@@ -90,7 +92,8 @@ impl Store {
     ) -> Applied {
         let names = machine.rows_needed(command);
         assert!(names.is_sorted_by(|a, b| a < b), "{names:?}");
-        let rows = Named { store: self, names: names.into_iter().collect() };
+        let compared = if let Command::Txn(txn) = command { ComparedValues::of(txn) } else { None };
+        let rows = Named { store: self, names: names.into_iter().collect(), compared };
         let applied = machine.apply(by, command, &rows);
         self.keep(&applied.changes);
         applied

@@ -248,17 +248,17 @@ impl Follower {
         Ok(())
     }
 
-    /// Only small commands with small answers share the stream.
+    /// Only small commands share the stream. No answer is large, because the follower reads its lists itself.
     async fn routes(&self) -> Checked {
         let txn = |success, failure| TxnRequest { compare: Vec::new(), success, failure };
         let operations: [(RequestOp, bool); 7] = [
             (PutRequest::new("a", vec![0; 30_000]).into(), true),
             (PutRequest::new("a", vec![0; 33_000]).into(), false),
             (RangeRequest::key("a").into(), true),
-            (RangeRequest::between("a", "b").into(), false),
+            (RangeRequest::between("a", "b").into(), true),
             (delete("", true), true),
             (delete("b", false), true),
-            (delete("b", true), false),
+            (delete("b", true), true),
         ];
         let expect_route = |case: String, is_shared| {
             let (given, due) = (self.take_requests(), ["Forward", "ForwardMany"]);

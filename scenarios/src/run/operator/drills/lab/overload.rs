@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use detcd_api::Client;
-use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
+use detcd_api::etcdserverpb::range_request::SortOrder;
 use detcd_api::etcdserverpb::*;
 use detcd_node::grpc::Channel;
 use futures_util::FutureExt;
@@ -11,7 +11,6 @@ use futures_util::future::{select, try_join_all};
 use http_body_util::BodyExt;
 use openraft_rt::AsyncRuntime;
 use sim::{ClusterConfig, SimRuntime};
-use tonic::Code;
 use tonic::body::Body;
 use tower_service::Service;
 
@@ -20,7 +19,7 @@ use crate::dice::Dice;
 use crate::run::operator::drills::leases::{grant, renew};
 use crate::run::operator::drills::login::{Login, ROOT, enable_auth};
 use crate::run::operator::drills::monitoring::Metrics;
-use crate::run::operator::drills::requests::{accepted, answer, succeed};
+use crate::run::operator::drills::requests::{accepted, succeed};
 use crate::run::operator::drills::watches::Conversation;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
@@ -120,8 +119,6 @@ async fn unpaged_reads(mut lab: Lab) -> Checked {
     let polite = lab.ready().await?;
     let mut keys = lab.fill(&polite).await?;
     let mut range = RangeRequest::between("d", "e");
-    results_beyond_the_budget(&polite, &range).await?;
-    gets_beyond_the_budget(&polite, &keys).await?;
     // This row is still in memory when the reads begin.
     put(&polite, "dz", 9).await?;
     keys.push(("dz".to_owned(), 9));
@@ -152,38 +149,6 @@ async fn unpaged_reads(mut lab: Lab) -> Checked {
     lab.within_budget(async { tokio::try_join!(biased; try_join_all((0..3).map(read)), removal) })
         .await?;
     lab.expect_free_budget().await
-}
-
-/// A sort by value needs all values at once. Other lists arrive in parts.
-async fn results_beyond_the_budget(client: &Client<Channel>, range: &RangeRequest) -> Checked {
-    let sorted = RangeRequest { sort_target: SortTarget::Value.into(), ..range.clone() };
-    let txn = |success| TxnRequest { success, ..Default::default() };
-    let deletion = DeleteRangeRequest { prev_kv: true, ..DeleteRangeRequest::all() };
-    let errors = [
-        answer(client.kv().range(sorted.clone())).await.err(),
-        answer(client.kv().txn(txn(vec![sorted.into(), deletion.into()]))).await.err(),
-        answer(client.kv().txn(txn(vec![range.clone().into()]))).await.err(),
-    ];
-    let codes = errors.map(|error| Some(error?.code()));
-    let refused = Some(Code::ResourceExhausted);
-    require(codes == [refused, refused, None], || format!("oversized results give {codes:?}"))
-}
-
-/// A transaction that writes goes through the log, where nothing can refuse it.
-async fn gets_beyond_the_budget(client: &Client<Channel>, keys: &[(String, usize)]) -> Checked {
-    let large: Vec<_> = keys.iter().filter(|(_, bytes)| *bytes > 300).take(100).collect();
-    let largest = keys.iter().max_by_key(|(_, bytes)| bytes).expect("keys were written");
-    for keys in [large, vec![largest; 100]] {
-        let gets = keys.iter().map(|(key, _)| RangeRequest::key(key.clone()).into());
-        let write = PutRequest { key: "written".into(), ..Default::default() };
-        let txn =
-            TxnRequest { success: gets.chain([write.into()]).collect(), ..Default::default() };
-        let code = answer(client.kv().txn(txn)).await.err().map(|error| error.code());
-        require(code == Some(Code::ResourceExhausted), || {
-            format!("many large gets give {code:?}")
-        })?;
-    }
-    Ok(())
 }
 
 async fn unread_watches(mut lab: Lab) -> Checked {
