@@ -120,16 +120,6 @@ impl Budget {
         !pool.capacity.is_nearly_out_of_memory() || Arc::strong_count(pool) <= CONNECTIONS_MIN
     }
 
-    /// Whether the process has less free memory than clients always get. Never true for a fixed budget.
-    pub fn is_nearly_out_of_memory(&self) -> bool {
-        let pool = &self.0.pool;
-        // Charges refresh the measurement often enough, as long as calls are served.
-        if pool.capacity.is_nearly_out_of_memory() {
-            pool.refresh();
-        }
-        pool.capacity.is_nearly_out_of_memory()
-    }
-
     pub fn usage(&self) -> [Usage; 3] {
         let calls = &[&[Kind::Urgent, Kind::Streams], INPUT].concat()[..];
         self.0.pool.refresh();

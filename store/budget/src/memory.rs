@@ -42,7 +42,7 @@ pub(crate) struct Lines {
 impl Account {
     /// Charges for a new call. A call cannot wait for room, because it takes its memory while it waits.
     pub fn admit(&self, bytes: usize) -> Result<Charge, Exhausted> {
-        // The responses of writes wait for nothing, so only this stops a client that never reads them.
+        // Small responses of writes wait for nothing, so only this stops a client that never reads them.
         self.require(|it| {
             it.has_room(&[Kind::Responses], Need::Vital) || !it.is_flooded(&[Kind::Responses])
         })?;

@@ -19,7 +19,7 @@ use super::{demand, error_mapping, identity};
 const SMALL_DELETION_BYTES: u64 = 4 << 20;
 /// The charge of every call covers values of this size.
 const SMALL_VALUE_BYTES: usize = 4 << 10;
-/// How often a waiting write looks for free memory.
+/// How often a large deletion looks for free memory.
 const RECHECK: Duration = Duration::from_millis(100);
 
 pub(super) struct Caller {
@@ -107,7 +107,7 @@ impl<R: Runtime> Admission<R> {
 
     /// Waits for room for the response, because it is too late for that after the write.
     async fn reserve_values(&self, caller: &Caller, command: &Command) -> Result<Charge, Status> {
-        let measured = self.replica.state().value_bytes(command).await;
+        let measured = self.replica.state().value_bytes(command, &caller.account).await;
         let bytes = measured.map_err(|error| caller.read_error(error.into()))?;
         Ok(if bytes <= SMALL_VALUE_BYTES {
             Charge::default()
@@ -143,17 +143,4 @@ impl<R: Runtime> Admission<R> {
             R::sleep(RECHECK).await;
         }
     }
-}
-
-/// Waits until the member has memory for new revisions and leases, which stay until they are compacted or end.
-pub(super) async fn room_to_grow<R: Runtime>(replica: &Replica<R>) -> Result<(), Status> {
-    let mut waited = Duration::ZERO;
-    while replica.budget().is_nearly_out_of_memory() {
-        if waited >= replica.config().request_timeout() {
-            return Err(detcd_transport::lacks_memory());
-        }
-        R::sleep(RECHECK).await;
-        waited += RECHECK;
-    }
-    Ok(())
 }

@@ -24,7 +24,7 @@ use prost::Message;
 use tonic::{Request, Response, Status};
 
 use super::abandoned::Abandoned;
-use super::admission::{Admission, Caller, room_to_grow};
+use super::admission::{Admission, Caller};
 use super::lists::{self, Bare};
 use super::prefixes::Reads;
 use super::range_reply::{RangeReply, StreamReply};
@@ -72,9 +72,6 @@ impl<R: Runtime> KvService<R> {
         (bytes, cost): (usize, u64),
         command: Command,
     ) -> Result<(i64, Outcome), Status> {
-        if cost > 0 {
-            room_to_grow(&self.replica).await?;
-        }
         let admitted = self.admission.write(caller, &command, bytes).await?;
         // A write that a limit refuses must not raise the alarm.
         self.room(cost).await?;

@@ -120,7 +120,6 @@ impl<R: Runtime> Lease for LeaseService<R> {
         let id = if request.id == 0 { random_id::<R>() } else { request.id };
         let grant = granted(&request, id, self.replica.config().lease_ttl_min())?;
         let by = identity::requester(&self.replica, &metadata).await?;
-        super::admission::room_to_grow(&self.replica).await?;
         if !self.replica.has_room(GRANT_BYTES).await {
             return Err(Error::NoSpace.into());
         }

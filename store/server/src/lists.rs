@@ -14,7 +14,7 @@ use tonic::Status;
 use super::admission::Caller;
 use super::txn_reply::TxnReply;
 
-/// The longest time for which a transaction keeps its history from compaction.
+/// A transaction that waits longer for memory fails, because it keeps its history from compaction meanwhile.
 const TIME_MAX: Duration = Duration::from_secs(120);
 
 /// The result of a transaction without its lists.

@@ -55,7 +55,8 @@ impl TxnReply {
     ) -> Self {
         let mut pieces = VecDeque::new();
         let size = add_pieces(response, &mut lists, &mut pieces);
-        // A response that fits into one part is expected in one, but a deferred list can begin a new part.
+        // A deferred list may split even a small response. The transport expects several parts only if the prefix and
+        // the message exceed `part_size`.
         let is_deferred = |it: &Piece| matches!(it, Piece::List(list, _) if list.is_deferred());
         let part_size = if pieces.iter().any(is_deferred) { size } else { usize::MAX };
         Self { whole: None, pieces, size, part_size: part_size.min(PART_BYTES), _rows: rows }

@@ -114,8 +114,7 @@ impl<R: Runtime> State<R> {
     ) -> Result<ChargedRange, ReadError> {
         let (begin, is_single) = (R::Instant::now(), range.range_end.is_empty());
         // A single key waits for memory, and is then neither deferred nor refused.
-        let (unlimited, value_bytes) =
-            (Account::default(), self.sizes().chunk_bytes.min(RESERVED_BYTES_MAX));
+        let (unlimited, value_bytes) = (Account::default(), self.bytes_per_value());
         let terms = if is_single { (&unlimited, Delivery::Whole) } else { (account, delivery) };
         let (mut charge, mut room_for_value) = (terms.0.result(), None);
         let answer = loop {
@@ -145,6 +144,11 @@ impl<R: Runtime> State<R> {
         };
         self.meter.read(answer.is_ok(), begin.elapsed());
         answer
+    }
+
+    /// The memory to reserve for a value whose size is not known yet.
+    pub(super) fn bytes_per_value(&self) -> usize {
+        self.sizes().chunk_bytes.min(RESERVED_BYTES_MAX)
     }
 
     pub(super) async fn unmetered_range(&self, range: &Range) -> Result<RangeAnswer, ReadError> {

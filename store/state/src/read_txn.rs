@@ -106,9 +106,13 @@ impl<R: Runtime> State<R> {
     }
 
     /// The size of the few rows that `command` would load now.
-    pub async fn value_bytes(&self, command: &Command) -> Result<usize, ReadError> {
+    pub async fn value_bytes(
+        &self,
+        command: &Command,
+        account: &Account,
+    ) -> Result<usize, ReadError> {
         let needed = self.with_machine(|machine| machine.rows_needed(command));
-        let mut size = Charge::default();
+        let (_room, mut size) = (account.reserve(self.bytes_per_value()).await, Charge::default());
         self.load((&needed, None), &Account::default(), &mut size, drop).await?;
         Ok(size.bytes())
     }

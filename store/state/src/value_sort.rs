@@ -97,7 +97,7 @@ impl<R: Runtime> State<R> {
             while done < revisions.len() {
                 let rows = self.storage.fetch_step(&revisions[done..], account).await?;
                 let Some(rows) = rows.filter(|_| self.is_still(epoch)) else { return Ok(None) };
-                for row in rows.values() {
+                for row in rows.into_values() {
                     let Row::Value(kv) = row else { return Ok(None) };
                     charge.grow(sort.keep_piece(positions[done], &kv.value, width))?;
                     done += 1;
