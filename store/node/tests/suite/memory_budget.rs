@@ -15,6 +15,8 @@ use detcd_runtime::Runtime;
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use openraft_rt::AsyncRuntime;
+use sim::network::NetworkOptions;
+use sim::trace::Trace;
 use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, World, run};
 use tonic::Code;
 
@@ -36,7 +38,10 @@ fn with_small_budget<F: Future<Output = ()> + Send + 'static>(
     test: fn(Cluster, ClientHost) -> F,
 ) {
     run(seed, move || async move {
-        let (world, mut config) = (World::default(), ClusterConfig::with_members(1));
+        // The simulator counts the bytes in a socket as the sender's memory.
+        let network = NetworkOptions { window_bytes: 32 << 10, ..NetworkOptions::default() };
+        let world = World::new(Trace::default(), network);
+        let mut config = ClusterConfig::with_members(1);
         world.measure_memory();
         config.member.memory_budget_bytes = BUDGET_BYTES;
         let sizes = &mut config.member.sizes;
