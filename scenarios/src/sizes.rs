@@ -6,6 +6,8 @@ use detcd_node::config::Config;
 
 /// The default size of a log segment in simulations. It is small, so that a run fills several segments.
 const SEGMENT_BYTES: u64 = 64 << 10;
+/// Log segments up to this size count as small: a few entries fill them.
+const SMALL_SEGMENT_BYTES: u64 = 8 << 10;
 /// A chunk may hold this many bytes per row, as with the member's default limits.
 const BYTES_PER_ROW: usize = 1 << 10;
 /// With tiny sizes, a member syncs after each chunk of a snapshot, or several times per entry of its backlog.
@@ -33,6 +35,14 @@ impl Sizes {
         let syncs_snapshot_chunks = self.chunk_rows.is_some() && self.cache_bytes.is_some();
         let commits_single_entries = self.pending_bytes.is_some();
         if syncs_snapshot_chunks || commits_single_entries { EXTRA_SYNCS } else { 0 }
+    }
+
+    /// How many more times a write may wait for a busy disk than with the default sizes.
+    pub(crate) fn extra_disk_waits(&self) -> u32 {
+        let starts_segment = self.segment_bytes.is_some_and(|bytes| bytes <= SMALL_SEGMENT_BYTES);
+        let reads_log = self.cache_bytes.is_some();
+        let awaits_commit = self.pending_bytes.is_some();
+        [starts_segment, reads_log, awaits_commit].into_iter().map(u32::from).sum()
     }
 
     pub(crate) fn apply(&self, config: &mut Config) {

@@ -22,8 +22,6 @@ use crate::step::Action;
 const SETTLING: u32 = 5;
 /// How long `calm` leaves the cluster idle, and how long it then writes, in election timeouts.
 const CALM: u32 = 5;
-/// Log segments up to this size count as small: a few entries fill them.
-const SMALL_SEGMENT_BYTES: u64 = 8 << 10;
 /// The pause between two writes.
 const PACE: Duration = Duration::from_millis(100);
 
@@ -75,10 +73,7 @@ impl Liveness {
             // The client may have to log in again first, which takes as long as a write.
             patience += SERVING_PATIENCE + slack;
         }
-        if plan.cluster.sizes.segment_bytes.is_some_and(|bytes| bytes <= SMALL_SEGMENT_BYTES) {
-            // With small segments, writes often start a new segment, which costs each member extra syncs.
-            patience += slack;
-        }
+        patience += slack * plan.cluster.sizes.extra_disk_waits();
         let settled = self.asked_from + settling_time(&plan.cluster);
         self.world.until(settled.max(self.world.true_time())).await;
         // A member may have stopped after healing, because a stalled disk call returns its injected error only when the
