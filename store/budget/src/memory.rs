@@ -90,6 +90,11 @@ impl Account {
         self.charge(Kind::Calls, bytes)
     }
 
+    /// An empty charge for requests of a stream that wait for memory.
+    pub fn unread(&self) -> Charge {
+        self.charge(Kind::Unread, 0)
+    }
+
     /// An empty charge for the watchers of a stream.
     pub fn watchers(&self) -> Charge {
         self.charge(Kind::Streams, 0)

@@ -79,6 +79,8 @@ struct State {
     revision: i64,
     /// The synced watchers. All their events up to `revision` are in their queues.
     index: Index,
+    /// The suspended watchers whose queues hold all their events up to `revision`.
+    held: Index,
     queues: BTreeMap<u64, Arc<Queue>>,
     /// The users of the streams that have one.
     users: BTreeMap<u64, User>,
@@ -106,6 +108,7 @@ impl Hub {
         let state = State {
             revision: history.revision(),
             index: Index::default(),
+            held: Index::default(),
             queues: BTreeMap::new(),
             users: BTreeMap::new(),
             revocations: 0,
@@ -180,6 +183,9 @@ impl Hub {
         let foreign = events.iter().map(|event| event.kv.mod_revision).find(|own| *own != revision);
         assert!(foreign.is_none(), "an event of {foreign:?} is published as one of {revision}");
         state.revision = revision;
+        if state.held.len() > 0 {
+            state.hold(revision, events);
+        }
         if events.len() <= MATCHED_EVENTS_MAX {
             for (_, (watcher, events)) in state.index.matches(revision, events) {
                 state.offer(Delivery { watcher, revision, events });
@@ -201,6 +207,9 @@ impl Hub {
         let last = state.revision;
         assert!(revision >= last, "the state went back from revision {last} to {revision}");
         state.revision = revision;
+        for watcher in Vec::from_iter(state.held.watchers()) {
+            state.take_held(watcher.id);
+        }
         for synced in state.index.take() {
             let next = synced.from.max(last + 1);
             state.resume(synced.watcher, next);
@@ -224,8 +233,7 @@ impl Hub {
             if let Some(reason) = refusal(&state, &suspended.position.watcher) {
                 state.queue(id).suspend(Suspended { reason, ..suspended });
             } else {
-                state.queue(id).unsuspend(id.watch);
-                state.resume(suspended.position.watcher, suspended.position.next);
+                state.unsuspend(suspended.position);
             }
         }
         let lagging = state.queues.values().flat_map(|queue| queue.lagging_from(0, usize::MAX));
@@ -233,6 +241,10 @@ impl Hub {
         let refused = active.filter_map(|watcher| Some((watcher.id, refusal(&state, &watcher)?)));
         for (id, reason) in refused.collect::<Vec<_>>() {
             let position = state.take(id).expect("the watcher is synced or lags");
+            if position.next > state.revision {
+                let watcher = Arc::clone(&position.watcher);
+                state.held.insert(Synced { watcher, from: position.next });
+            }
             state.queue(id).suspend(Suspended { position, reason, since: state.revocations });
         }
     }
@@ -266,6 +278,7 @@ impl Hub {
         assert!(state.users.len() <= state.queues.len(), "a closed stream still has a user");
         for watch in watch_ids {
             state.index.remove(WatcherId { stream, watch });
+            state.held.remove(WatcherId { stream, watch });
         }
     }
 
@@ -292,6 +305,7 @@ impl Hub {
         let mut state = self.state();
         let revision = state.revision;
         state.take(id);
+        state.take_held(id);
         state.queue(id).unsuspend(id.watch);
         state.queue(id).push(Output::Canceled { watch_id: id.watch, revision });
     }
@@ -379,6 +393,31 @@ impl State {
         if !self.queue(id).offer(delivery) {
             self.index.remove(id);
         }
+    }
+
+    fn hold(&mut self, revision: i64, events: &[Event]) {
+        for (watcher, span) in self.held.spans(revision, events) {
+            let events = events[span].iter().filter(|it| watcher.wants(it)).cloned().collect();
+            let id = watcher.id;
+            if !self.queue(id).hold(Delivery { watcher, revision, events }) {
+                self.take_held(id);
+            }
+        }
+    }
+
+    /// Stops holding events for a watcher. `None` if it needs the history instead.
+    fn take_held(&mut self, id: WatcherId) -> Option<Vec<Delivery>> {
+        self.held.remove(id).map(|_| self.queue(id).take_held(id.watch))
+    }
+
+    fn unsuspend(&mut self, Lagging { watcher, mut next }: Lagging) {
+        let (id, revision) = (watcher.id, self.revision);
+        self.queue(id).unsuspend(id.watch);
+        if let Some(held) = self.take_held(id) {
+            held.into_iter().for_each(|it| self.queue(id).push_past(Delivery { revision, ..it }));
+            next = next.max(revision + 1);
+        }
+        self.resume(watcher, next);
     }
 
     /// Removes a synced or lagging watcher, and returns where it would have to resume.

@@ -20,7 +20,8 @@
 //! unless the client requested fragments.
 //!
 //! After a change of permissions, the applier [suspends](Hub::revoke) the watchers that are no longer allowed. They get
-//! nothing more. If the permission returns within a grace period, they catch up like lagging watchers.
+//! nothing more. If the permission returns within a grace period, they get the events that their stream has held back
+//! for them, so a compaction does not end them. If those were too many, they catch up like lagging watchers.
 //!
 //! # Limits
 //!
@@ -41,6 +42,7 @@ mod index;
 mod interval_tree;
 mod meter;
 mod parts;
+mod postponed;
 mod queue;
 mod range;
 mod response;
@@ -57,6 +59,7 @@ mod watcher;
 pub use self::catch_up::Reading;
 pub use self::history::{Batch, FrozenValues, History, HistoryError, Previous, Step};
 pub use self::hub::{Counts, Hub, Limits, WatcherStatus};
+pub use self::postponed::Postponed;
 pub use self::queue::{Delivery, Output};
 pub use self::range::{End, KeyRange, Span};
 pub use self::response::fragments;

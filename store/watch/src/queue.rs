@@ -121,21 +121,28 @@ pub(super) struct Queue {
 struct State {
     outputs: VecDeque<Output>,
     bytes: usize,
-    /// Has the size `bytes`.
+    /// Has the size `bytes + held_bytes`.
     charge: Charge,
     /// Number of messages that are not events.
     control_count: usize,
     lagging: BTreeMap<i64, Lagging>,
     suspended: BTreeMap<i64, Suspended>,
+    /// The events that suspended watchers would have got.
+    held: BTreeMap<i64, Vec<Delivery>>,
+    held_bytes: usize,
 }
 
 impl State {
+    fn update_charge(&mut self) {
+        self.charge.set(self.bytes + self.held_bytes);
+    }
+
     fn push(&mut self, output: Output) {
         if let Output::Events(delivery) = &output {
             delivery.assert_valid();
         }
         self.bytes += output.bytes();
-        self.charge.set(self.bytes);
+        self.update_charge();
         self.control_count += usize::from(!output.is_events());
         self.outputs.push_back(output);
     }
@@ -217,6 +224,27 @@ impl Queue {
         Some(suspended)
     }
 
+    /// Keeps events for a suspended watcher. Returns false if there is no room for them.
+    pub(super) fn hold(&self, delivery: Delivery) -> bool {
+        let mut state = self.state();
+        let bytes = state.held_bytes + delivery.bytes();
+        let has_room = bytes <= self.bytes_max && state.charge.has_spare_room();
+        if has_room {
+            state.held.entry(delivery.watcher.id.watch).or_default().push(delivery);
+            state.held_bytes = bytes;
+            state.update_charge();
+        }
+        has_room
+    }
+
+    pub(super) fn take_held(&self, watch_id: i64) -> Vec<Delivery> {
+        let mut state = self.state();
+        let held = state.held.remove(&watch_id).unwrap_or_default();
+        state.held_bytes -= held.iter().map(Delivery::bytes).sum::<usize>();
+        state.update_charge();
+        held
+    }
+
     pub(super) fn suspended(&self) -> Vec<Suspended> {
         self.state().suspended.values().cloned().collect()
     }
@@ -261,8 +289,7 @@ impl Queue {
         let mut state = self.state();
         let output = state.outputs.pop_front()?;
         state.bytes -= output.bytes();
-        let bytes = state.bytes;
-        state.charge.set(bytes);
+        state.update_charge();
         state.control_count -= usize::from(!output.is_events());
         assert_eq!(state.outputs.is_empty(), state.bytes == 0, "only messages have bytes");
         assert!(state.control_count <= state.outputs.len(), "a missing message is counted");

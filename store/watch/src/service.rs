@@ -116,7 +116,8 @@ impl<R: Runtime> WatchService<R> {
         self.open_for(Account::default(), metadata, requests)
     }
 
-    fn open_for(
+    /// Like [`Self::open`], within the memory of a client.
+    pub fn open_for(
         &self,
         account: Account,
         metadata: MetadataMap,

@@ -2,7 +2,6 @@
 //!
 //! One task serves a stream. The subscription makes all decisions, and this module does all the waiting.
 
-use std::collections::VecDeque;
 use std::future::pending;
 use std::pin::pin;
 
@@ -24,6 +23,7 @@ use super::catch_up::Reading;
 use super::history::{Batch, HistoryError};
 use super::history_read;
 use super::hub::Permit;
+use super::postponed::Postponed;
 use super::range::KeyRange;
 use super::response_stream::Sent;
 use super::sender::Sender;
@@ -36,6 +36,9 @@ const CONTROL_COUNT_MAX: usize = 16;
 
 /// How often the permission for a new watcher is checked if permissions keep changing meanwhile.
 const CHECKS_MAX: usize = 8;
+
+/// The admission of a stream covers a first watcher of this size.
+const COVERED_BYTES: usize = 4 << 10;
 
 /// Serves one Watch stream: passes requests to its `Subscription` and sends the responses.
 pub(super) struct Session<R> {
@@ -52,8 +55,7 @@ pub(super) struct Session<R> {
     grace_period: Option<BoxFuture<'static, u64>>,
     /// The stream ends for this reason when its queue is empty.
     refusal: Option<Error>,
-    /// A new watcher that waits for memory, and the requests after it.
-    postponed: VecDeque<(WatchRequest, Charge)>,
+    postponed: Postponed,
 }
 
 type Responses = mpsc::Sender<Sent>;
@@ -74,7 +76,7 @@ impl<R: Runtime> Session<R> {
             wants_previous: false,
             grace_period: None,
             refusal: None,
-            postponed: VecDeque::new(),
+            postponed: Postponed::default(),
             account,
         }
     }
@@ -110,6 +112,7 @@ impl<R: Runtime> Session<R> {
             }
             let accepts = requests_open
                 && self.refusal.is_none()
+                && !self.postponed.is_full()
                 && self.subscription.control_count() < CONTROL_COUNT_MAX;
             let sends = !self.subscription.is_quiet();
             // Branches are polled in order. The busiest come last, so that they do not starve the others.
@@ -126,11 +129,11 @@ impl<R: Runtime> Session<R> {
                 }
                 () = finished(&mut room) => {
                     room = None;
-                    let (request, _) = self.postponed.pop_front().expect("a request has waited for the room");
+                    let request = self.postponed.pop_front().expect("a request has waited for the room");
                     self.accept(request).await;
                 }
                 request = requests.next(), if accepts => match request {
-                    Some(Ok(request)) if self.must_wait(&request) => self.postpone(request)?,
+                    Some(Ok(request)) if self.must_wait(&request) => self.postponed.push_back(request, &self.account),
                     Some(request) => self.accept(request.map_err(broken)?).await,
                     None => requests_open = false,
                 },
@@ -182,22 +185,13 @@ impl<R: Runtime> Session<R> {
         }
     }
 
-    /// Requests keep their order, except that a cancellation may free the memory for which they wait.
     fn must_wait(&self, request: &WatchRequest) -> bool {
-        match &request.request_union {
-            Some(RequestUnion::CancelRequest(it)) if self.subscription.knows(it.watch_id) => false,
-            Some(RequestUnion::CreateRequest(_)) if self.account.admit_stream(0).is_err() => true,
-            _ => !self.postponed.is_empty(),
-        }
-    }
-
-    fn postpone(&mut self, request: WatchRequest) -> Result<(), Status> {
-        let charge = self.account.admit_waiting(2 * size_of_val(&request) + request.encoded_len());
-        let refusal = |_| {
-            Status::unavailable("too many watchers for the free memory; cancel some, or add memory")
-        };
-        self.postponed.push_back((request, charge.map_err(refusal)?));
-        Ok(())
+        // The first watcher never waits, because the proxy cannot serve its other watchers meanwhile.
+        let is_covered =
+            || self.subscription.watcher_count() == 0 && request.encoded_len() <= COVERED_BYTES;
+        let is_new = matches!(request.request_union, Some(RequestUnion::CreateRequest(_)));
+        self.postponed.must_follow(request, |id| self.subscription.knows(id))
+            || is_new && !is_covered() && self.account.admit_stream(0).is_err()
     }
 
     async fn accept(&mut self, request: WatchRequest) {

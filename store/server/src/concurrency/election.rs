@@ -14,10 +14,12 @@ use detcd_api::v3electionpb::{
     CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest,
     ProclaimResponse, ResignRequest, ResignResponse,
 };
+use detcd_budget::Charge;
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
-use futures_util::Stream;
+use futures_util::{Stream, TryStreamExt};
 use openraft_rt::Select2;
+use prost::Message;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Response, Status};
@@ -127,7 +129,7 @@ async fn resign<R: Runtime>(
     Ok(resigned.header)
 }
 
-type Observed = mpsc::Sender<Result<LeaderResponse, Status>>;
+type Observed = mpsc::Sender<Result<(LeaderResponse, Charge), Status>>;
 
 /// Reports each leader and each proclaimed value until the client disconnects.
 async fn observe<R: Runtime>(
@@ -140,12 +142,13 @@ async fn observe<R: Runtime>(
         let (header, kv) = leader_or_next(client, &prefix).await?;
         let from = header.revision + 1;
         let key = kv.key.clone();
-        if tell(observed, header, kv).await.is_err() {
+        if tell(client, observed, header, kv).await.is_err() {
             return Ok(());
         }
         let mut changes = client.changes(key, Bytes::new(), from)?;
         'led: loop {
             let response = changes.next().await?;
+            let _unsent = client.account.events(response.encoded_len());
             let header = response.header.unwrap_or_default();
             for event in response.events {
                 if event.r#type() == EventType::Delete {
@@ -153,7 +156,7 @@ async fn observe<R: Runtime>(
                 }
                 let Some(kv) = event.kv else { continue };
                 let header = ResponseHeader { revision: kv.mod_revision, ..header };
-                if tell(observed, header, kv).await.is_err() {
+                if tell(client, observed, header, kv).await.is_err() {
                     return Ok(());
                 }
             }
@@ -161,9 +164,15 @@ async fn observe<R: Runtime>(
     }
 }
 
-async fn tell(observed: &Observed, header: ResponseHeader, kv: KeyValue) -> Result<(), ()> {
+async fn tell<R: Runtime>(
+    client: &Client<R>,
+    observed: &Observed,
+    header: ResponseHeader,
+    kv: KeyValue,
+) -> Result<(), ()> {
     let response = LeaderResponse { header: Some(header), kv: Some(kv) };
-    observed.send(Ok(response)).await.map_err(|_gone| ())
+    let charge = client.account.response(response.encoded_len());
+    observed.send(Ok((response, charge))).await.map_err(|_gone| ())
 }
 
 /// Returns the leader's key. If there is no leader, waits for one.
@@ -215,8 +224,9 @@ impl<R: Runtime> Election for ElectionService<R> {
     }
 
     async fn observe(&self, request: Request<LeaderRequest>) -> RpcResult<Self::ObserveStream> {
-        let (metadata, _, LeaderRequest { name }) = request.into_parts();
-        let client = self.client.on_behalf_of(&metadata);
+        let (metadata, mut extensions, LeaderRequest { name }) = request.into_parts();
+        let account = extensions.remove().unwrap_or_default();
+        let client = Client { account, ..self.client.on_behalf_of(&metadata) };
         let (observed, responses) = mpsc::channel(OBSERVED_MAX);
         drop(R::spawn(async move {
             let gone = observed.closed();
@@ -230,7 +240,7 @@ impl<R: Runtime> Election for ElectionService<R> {
                 let _ = observed.send(Err(status)).await;
             }
         }));
-        Ok(Response::new(Box::pin(ReceiverStream::new(responses))))
+        Ok(Response::new(Box::pin(ReceiverStream::new(responses).map_ok(|(response, _)| response))))
     }
 
     async fn resign(&self, request: Request<ResignRequest>) -> RpcResult<ResignResponse> {

@@ -22,6 +22,7 @@ use detcd_api::etcdserverpb::{
     RangeRequest, RangeResponse, RequestOp, TxnRequest, TxnResponse,
 };
 use detcd_api::mvccpb::KeyValue;
+use detcd_budget::Account;
 use detcd_replica::Replica;
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
@@ -58,6 +59,8 @@ pub(super) struct Client<R: Runtime> {
     /// The tasks of the running calls.
     tasks: Tasks<R>,
     caller: MetadataMap,
+    /// Pays for events that wait for the caller. Only an observer can leave them unread.
+    account: Account,
 }
 
 struct Session {
@@ -72,7 +75,15 @@ impl<R: Runtime> Client<R> {
         (kv, lease, watch): (KvService<R>, LeaseService<R>, WatchService<R>),
         tasks: Tasks<R>,
     ) -> Self {
-        Self { replica, kv, lease, watch, tasks, caller: MetadataMap::new() }
+        Self {
+            replica,
+            kv,
+            lease,
+            watch,
+            tasks,
+            caller: MetadataMap::new(),
+            account: Account::default(),
+        }
     }
 
     fn on_behalf_of(&self, caller: &MetadataMap) -> Self {

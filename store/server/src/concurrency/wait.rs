@@ -46,7 +46,7 @@ impl<R: Runtime> Client<R> {
         let create = WatchCreateRequest { key, range_end, start_revision, ..Default::default() };
         // The request stream is kept open, because closing it could cancel the watch.
         let requests = stream::iter([Ok(create.into())]).chain(stream::pending());
-        let responses = self.watch.open(self.caller.clone(), requests)?;
+        let responses = self.watch.open_for(self.account.clone(), self.caller.clone(), requests)?;
         Ok(Changes { responses })
     }
 

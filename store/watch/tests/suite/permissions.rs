@@ -28,6 +28,26 @@ async fn a_watcher_gets_nothing_without_its_permission_and_then_misses_nothing()
 }
 
 #[tokio::test]
+async fn a_compaction_during_the_pause_ends_only_a_watcher_whose_events_exceed_its_queue() {
+    for (queue_bytes_max, compact_revision) in [(1 << 20, 0), (300, 5)] {
+        let world = World::with(Limits { queue_bytes_max, ..Limits::default() });
+        let mut client = world.watch(key("a")).await;
+        world.hub.revoke(|_, _| Err(Error::PermissionDenied));
+        world.put_each("a", &["x", "y"]);
+        world.put_each("other", &["x", "y"]);
+        world.history.compact(5);
+        assert_eq!(client.rest().await, []);
+        world.hub.revoke(|_, _| Ok(()));
+        world.put("a", "z");
+        let responses = client.rest().await;
+        assert_eq!(responses[0].compact_revision, compact_revision);
+        let events = Vec::from_iter(responses.into_iter().flat_map(|it| it.events));
+        let expected = if compact_revision == 0 { &["2 a=x", "3 a=y", "6 a=z"][..] } else { &[] };
+        assert_eq!(words(&events), expected);
+    }
+}
+
+#[tokio::test]
 async fn a_lasting_loss_ends_the_watcher_and_with_the_last_one_the_stream() {
     let world = World::new();
     world.member.give_no_grace_period();
