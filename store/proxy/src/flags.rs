@@ -162,7 +162,7 @@ pub struct GrpcProxy {
     /// No effect
     #[arg(long)]
     pub experimental_enable_grpc_logging: bool,
-    /// Not supported
+    /// Never answer Range or Txn with an older revision than before; turns the cache off
     #[arg(long)]
     pub experimental_serializable_ordering: bool,
     /// Not supported
@@ -221,10 +221,6 @@ impl GrpcProxy {
             (
                 self.metrics_addr.contains("s://") && !serves_tls,
                 "--metrics-addr with TLS needs --cert-file or --auto-tls",
-            ),
-            (
-                self.experimental_serializable_ordering,
-                "--experimental-serializable-ordering is not supported; remove it",
             ),
             (
                 !self.experimental_leasing_prefix.is_empty(),

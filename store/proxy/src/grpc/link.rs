@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use detcd_api::{Error, MESSAGE_BYTES_MAX};
-use detcd_budget::Account;
 use detcd_config::Url;
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
@@ -24,8 +23,9 @@ use tower_service::Service as _;
 
 use super::caller::Caller;
 use super::codec::Messages;
+use super::memory::ResultRoom;
 use super::reader::Reader;
-use super::{memory, methods, nonzero, writer};
+use super::{methods, nonzero, writer};
 use crate::DIAL_LIMIT;
 use crate::flags::GrpcProxy;
 
@@ -118,7 +118,7 @@ impl Connector {
         // Check that the member responds, because the kernel accepts connections even for a frozen process. An error
         // response is good enough.
         match connection
-            .unary(methods::HEALTH_CHECK, &Caller::default(), Account::default(), Bytes::new())
+            .unary(methods::HEALTH_CHECK, &Caller::default(), ResultRoom::default(), Bytes::new())
             .await
         {
             Err(Failure::Unsent(reason) | Failure::Lost(reason)) => Err(format!("{url}: {reason}")),
@@ -163,17 +163,15 @@ impl Connection {
         Ok(Reader::of_response(response.map(Body::new), self.response_bytes_max)?)
     }
 
-    /// `account` pays for the response.
     pub(super) async fn unary(
         &self,
         path: &'static str,
         caller: &Caller,
-        account: Account,
+        room: ResultRoom,
         request: Bytes,
     ) -> Result<Bytes, Failure> {
         let reader = self.call(path, caller, stream::iter([request]).boxed()).await?;
-        let mut responses =
-            reader.messages(move |bytes| ready(memory::admit_result(&account, bytes)));
+        let mut responses = reader.messages(move |bytes| ready(room.admit(bytes)));
         let response = next_message(&mut responses).await?;
         while responses.next().await.transpose()?.is_some() {}
         Ok(response)

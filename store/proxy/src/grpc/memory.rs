@@ -1,5 +1,6 @@
 //! Decides how the memory budget counts a message, and what happens without room.
 
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -7,11 +8,12 @@ use detcd_api::Error;
 use detcd_budget::{Account, Charge, Reason};
 use detcd_config::Config;
 use detcd_runtime::Runtime;
-use detcd_transport::lacks_memory;
+use detcd_transport::{exceeds_budget, lacks_memory};
 use futures_util::FutureExt as _;
 use tonic::{Code, Status};
 
 use super::methods::{self, Method};
+use crate::lock;
 
 /// The state of a call on both of its connections. A message up to this size is never refused.
 const CALL_BYTES: usize = 8 << 10;
@@ -20,6 +22,8 @@ const SMALL_BYTES: usize = 128 << 10;
 /// A member can send this much of a stream that the proxy does not read.
 const WINDOW_BYTES: usize = 1 << 20;
 const RECHECK: Duration = Duration::from_millis(50);
+/// A watch response is in memory this many times on its way to a client.
+const EVENT_COPIES: usize = 4;
 
 /// The value of `--memory-budget-bytes`, or a member's default.
 pub(super) fn budget_bytes<R: Runtime>(memory_budget_bytes: usize) -> usize {
@@ -45,23 +49,86 @@ pub(super) async fn receive(account: Account, bytes: usize) -> Result<Charge, St
     account.receive(bytes).await.map_err(|_| lacks_memory())
 }
 
-/// The response of a shared watch cannot wait for room. After this error, its watchers resume by themselves.
-pub(super) fn admit_events(account: &Account, bytes: usize) -> Result<Charge, Status> {
+/// The response of a shared watch cannot wait for room. After an error, its watchers resume by themselves.
+pub(super) fn admit_events<R: Runtime>(account: &Account, bytes: usize) -> Result<Charge, Status> {
     if bytes <= CALL_BYTES {
         return Ok(account.call(bytes));
     }
-    account.admit(bytes).map_err(|_| Error::RequestTooManyRequests.into())
+    let peak = if bytes > WINDOW_BYTES { bytes.saturating_mul(EVENT_COPIES) } else { bytes };
+    // One response may exceed the budget, but not the memory.
+    if peak > WINDOW_BYTES && R::free_memory().is_some_and(|free| free < peak as u64) {
+        account.report(Reason::Memory);
+        tracing::warn!(
+            bytes,
+            "a watch waits, because its response exceeds the free memory; add memory"
+        );
+        return Err(exceeds_budget());
+    }
+    account.admit(peak).map_err(|_| Error::RequestTooManyRequests.into())
+}
+
+/// The memory for the response of one unary call.
+#[derive(Clone, Default)]
+pub(super) struct ResultRoom {
+    account: Account,
+    attempts: Arc<Mutex<Attempts>>,
+}
+
+#[derive(Default)]
+struct Attempts {
+    /// The size of the response that has just been refused.
+    refused: Option<usize>,
+    /// Keeps the room for the next attempt.
+    reserved: Charge,
+}
+
+impl ResultRoom {
+    pub(super) fn of(account: &Account) -> Self {
+        Self { account: account.clone(), attempts: Arc::default() }
+    }
+
+    pub(super) fn admit(&self, bytes: usize) -> Result<Charge, Status> {
+        let mut attempts = lock(&self.attempts);
+        let mut reserved = std::mem::take(&mut attempts.reserved);
+        // The result may have grown a little since the last attempt.
+        if bytes - bytes / 8 < reserved.bytes() {
+            reserved.set(bytes);
+            return Ok(reserved);
+        }
+        drop(reserved);
+        admit_result(&self.account, bytes).inspect_err(|_| attempts.refused = Some(bytes))
+    }
+
+    /// Waits for the room that the last attempt has lacked. `None` if it has failed for another reason, or if its
+    /// response would not even fit alone.
+    pub(super) async fn reserve_refused<R: Runtime>(&self) -> Option<()> {
+        let (account, bytes) = (&self.account, lock(&self.attempts).refused.take()?);
+        let mut reserved = account.result();
+        while bytes <= SMALL_BYTES && admit_result(account, bytes).is_err() {
+            R::sleep(RECHECK).await;
+        }
+        while reserved.grow(bytes).is_err() {
+            account.wait_for_room(&mut reserved).await.ok()?;
+        }
+        reserved.settle();
+        lock(&self.attempts).reserved = reserved;
+        Some(())
+    }
 }
 
 /// The response of a unary call cannot wait for room, because it would block the connection that all clients share.
 pub(super) fn admit_result(account: &Account, bytes: usize) -> Result<Charge, Status> {
+    let mut result = account.result();
     let admitted = if bytes <= CALL_BYTES {
         Some(account.call(bytes))
-    } else if bytes <= SMALL_BYTES {
-        account.admit(bytes).ok()
+    } else if bytes <= SMALL_BYTES
+        && let Ok(charge) = account.admit(bytes)
+    {
+        Some(charge)
     } else {
-        let mut charge = account.result();
-        charge.grow(bytes).ok().map(|()| charge)
+        // Reads that wait for their results may hold all the room of calls.
+        let may_fit = bytes > SMALL_BYTES || result.has_spare_room();
+        (may_fit && result.grow(bytes).is_ok()).then_some(result)
     };
     admitted.ok_or_else(|| {
         account.report(Reason::Memory);
@@ -86,7 +153,7 @@ pub(super) fn keep_result(account: &Account, data: Bytes) -> Bytes {
 
 /// Charges for a response of a stream, if the connection has room.
 pub(super) fn try_reserve(account: &Account, bytes: usize) -> Option<Charge> {
-    let reserved = account.reserve(bytes).now_or_never();
+    let reserved = account.may_keep(bytes).then(|| account.reserve(bytes).now_or_never()).flatten();
     if reserved.is_none() {
         account.report(Reason::Memory);
     }
@@ -101,6 +168,11 @@ pub(super) async fn reserve<R: Runtime>(account: Account, bytes: usize) -> Charg
             None => R::sleep(RECHECK).await,
         }
     }
+}
+
+/// Waits until a watcher could take a large response, because it would otherwise be detached again.
+pub(super) async fn room_to_resume<R: Runtime>(account: Account) {
+    reserve::<R>(account, WINDOW_BYTES).await;
 }
 
 /// Keeps `charge` as long as any part of `data` lives.

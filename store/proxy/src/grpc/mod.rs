@@ -13,6 +13,7 @@ mod memory;
 mod meter;
 mod methods;
 mod namespace;
+mod ordering;
 mod pages;
 mod reader;
 mod registry;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::RangeRequest;
-use detcd_budget::{Account, Budget, Turn};
+use detcd_budget::{Account, Budget};
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use futures_util::{StreamExt as _, stream};
@@ -20,6 +20,7 @@ use super::lease_keep_alive::Renewals;
 use super::meter::Meter;
 use super::methods::{self, Method};
 use super::namespace::Namespace;
+use super::ordering::Ordering;
 use super::registry::Registry;
 use super::upstream::Upstream;
 use super::watch::Watches;
@@ -38,6 +39,7 @@ pub(super) struct Router<R: Runtime> {
     pub(super) request_bytes_max: usize,
     namespace: Namespace,
     cache: Cache,
+    ordering: Option<Ordering>,
     started: R::Instant,
     renewals: Arc<Renewals<R>>,
     watches: Arc<Watches<R>>,
@@ -58,9 +60,12 @@ impl<R: Runtime> Router<R> {
             0 => Budget::of_free_memory::<R>(budget_bytes - cache_bytes),
             _ => Budget::new::<R>(budget_bytes - cache_bytes),
         };
+        let ordering = flags.experimental_serializable_ordering.then(Ordering::default);
+        let cache_ttl = if ordering.is_some() { Duration::ZERO } else { flags.cache_ttl };
         Self {
             registry: Registry::new(flags, host_name, upstream.clone()),
-            cache: Cache::new(flags.cache_ttl, cache_bytes),
+            cache: Cache::new(cache_ttl, cache_bytes),
+            ordering,
             started: R::Instant::now(),
             renewals: Arc::new(Renewals::new(upstream.clone())),
             watches: Arc::new(Watches::new(
@@ -129,19 +134,35 @@ impl<R: Runtime> Router<R> {
             methods::MEMBER_LIST if self.registry.replaces_members() => {
                 Ok(encode(&self.registry.members(caller).await))
             }
-            _ => {
+            methods::PUT | methods::DELETE_RANGE | methods::TXN => {
                 let change = self.cache.change(path, request)?;
-                let _turn = match path {
-                    methods::PUT | methods::DELETE_RANGE | methods::TXN if change.may_write() => {
-                        account
-                            .write_turn(request.len(), TURN_PATIENCE)
-                            .await
-                            .ok_or(Error::Timeout)?
-                    }
-                    _ => Turn::default(),
-                };
+                if path == methods::TXN && !change.may_write() {
+                    return self.read(path, caller, account, request).await;
+                }
+                let _turn =
+                    account.write_turn(request.len(), TURN_PATIENCE).await.ok_or(Error::Timeout)?;
+                let response = self.upstream.unary(path, caller, account, request).await?;
+                self.ordering.as_ref().map(|it| it.note(&response)).transpose()?;
+                Ok(response)
+            }
+            _ => {
+                let _change = self.cache.change(path, request)?;
                 self.upstream.unary(path, caller, account, request).await
             }
+        }
+    }
+
+    async fn read(
+        &self,
+        path: &'static str,
+        caller: &Caller,
+        account: &Account,
+        request: &Bytes,
+    ) -> Result<Bytes, Status> {
+        let send = |path, request| self.upstream.read(path, caller, account, request);
+        match &self.ordering {
+            Some(ordering) => ordering.read((path, request), send).await,
+            None => send(path, request.clone()).await,
         }
     }
 
@@ -153,13 +174,16 @@ impl<R: Runtime> Router<R> {
     ) -> Result<Bytes, Status> {
         // The cache keeps the keys, which must not keep the charge of the request.
         let range = decode(Bytes::copy_from_slice(request))?;
-        let reading = self.upstream.unary(methods::RANGE, caller, account, request);
+        let reading = self.read(methods::RANGE, caller, account, request);
         if !self.cache.is_for(&range) {
             return reading.await;
         }
         match self.cache.get(caller, &range, self.started.elapsed()) {
             Ok(response) => {
-                let charge = memory::admit_result(account, response.len())?;
+                let Ok(charge) = memory::admit_result(account, response.len()) else {
+                    drop(response);
+                    return reading.await;
+                };
                 // Only a member knows whether the token still has the permission. Counting transfers no values.
                 if caller.has_token() {
                     let count = encode(&RangeRequest { count_only: true, ..range });

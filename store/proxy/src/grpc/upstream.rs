@@ -9,6 +9,7 @@ use detcd_client::failover::Failover;
 use detcd_config::Url;
 use detcd_runtime::Runtime;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
+use openraft_rt::Instant as _;
 use prost::Message;
 use tokio::sync::Semaphore;
 use tonic::Status;
@@ -16,6 +17,7 @@ use tonic::Status;
 use super::caller::Caller;
 use super::codec::{Messages, decode, encode};
 use super::link::{Connector, Failure, Link};
+use super::memory::ResultRoom;
 use super::{endpoint_health, memory, methods};
 
 /// etcd's client takes this exact message to mean that the request was never sent, and retries even writes.
@@ -24,6 +26,8 @@ const NO_CONNECTION: &str = "there is no connection available";
 const ROUND_PAUSE: Duration = Duration::from_millis(100);
 /// Timeout for the proxy's own requests; longer than the members' default request timeout of 7 seconds.
 const ASK_LIMIT: Duration = Duration::from_secs(10);
+/// A read waits this long for the room of its response, as on a member.
+const RESULT_PATIENCE: Duration = Duration::from_secs(120);
 /// Maximum number of concurrent `Upstream::stream` calls, each of which opens its own connection.
 const STREAMS_MAX: usize = 4096;
 
@@ -108,10 +112,42 @@ impl<R: Runtime> Upstream<R> {
         account: &Account,
         request: &Bytes,
     ) -> Result<Bytes, Status> {
+        if methods::is_repeatable(path) {
+            return self.read(path, caller, account, request.clone()).await;
+        }
+        let room = &ResultRoom::of(account);
         let call = |link: Arc<Link>| async move {
-            link.calls.unary(path, caller, account.clone(), request.clone()).await
+            link.calls.unary(path, caller, room.clone(), request.clone()).await
         };
-        self.attempt(methods::is_repeatable(path), call).await
+        self.attempt(false, call).await
+    }
+
+    /// Like [`Self::unary`], for a call that may be executed twice. If its response has no room, the call waits for
+    /// that room and starts over.
+    pub(super) async fn read(
+        &self,
+        path: &'static str,
+        caller: &Caller,
+        account: &Account,
+        request: Bytes,
+    ) -> Result<Bytes, Status> {
+        let (room, request) = (&ResultRoom::of(account), &request);
+        let call = |link: Arc<Link>| async move {
+            link.calls.unary(path, caller, room.clone(), request.clone()).await
+        };
+        let deadline = R::Instant::now() + RESULT_PATIENCE;
+        loop {
+            let answer = self.attempt(true, call).await;
+            if answer.is_ok()
+                || !matches!(
+                    R::timeout_at(deadline, room.reserve_refused::<R>().boxed()).await,
+                    Ok(Some(()))
+                )
+                || R::Instant::now() >= deadline
+            {
+                return answer;
+            }
+        }
     }
 
     /// Sends one of the proxy's own requests, with a time limit.

@@ -165,3 +165,18 @@ async fn health_and_metrics_pages_report_on_the_member_and_the_proxy() {
     }
     User::at(pages).await.all().await.unwrap_err();
 }
+
+#[tokio::test]
+async fn ordered_reads_do_not_go_back_after_a_failover() {
+    let (ahead, behind) = (Member::start().await, Member::start().await);
+    ahead.user().await.put("a", "1").await.unwrap();
+    let relay = Relay::to(&ahead.address).await;
+    let endpoints = format!("{},{}", relay.address, behind.address);
+    let (_proxy, user) = grpc_proxy(&endpoints, "--experimental-serializable-ordering").await;
+    assert_eq!(user.cached().await.unwrap(), "a=1");
+    relay.cut(true).await;
+    let refusal = eventually("a failover", async || user.cached().await.err()).await;
+    assert!(refusal.message().contains("has not reached revision 2"), "{refusal}");
+    behind.user().await.put("a", "2").await.unwrap();
+    assert_eq!(user.cached().await.unwrap(), "a=2");
+}

@@ -2,8 +2,13 @@
 
 use std::future::poll_fn;
 
-use detcd_api::etcdserverpb::{RangeRequest, WatchRequest};
+use detcd_api::etcdserverpb::watch_request::RequestUnion::{CancelRequest, CreateRequest};
+use detcd_api::etcdserverpb::{RangeRequest, WatchCancelRequest, WatchCreateRequest, WatchRequest};
+use detcd_node::config::Config;
 use detcd_proxy::Proxy;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use http_body_util::BodyExt as _;
 use tonic::Code;
 use tonic::body::Body;
 use tower_service::Service as _;
@@ -62,7 +67,7 @@ async fn a_result_beyond_the_budget_is_refused_but_can_be_streamed() {
 }
 
 #[tokio::test]
-async fn unread_results_leave_room_for_another_client() {
+async fn reads_wait_behind_unread_results_and_leave_room_for_another_client() {
     use detcd_runtime::tokio::{TcpNetwork, TokioRuntime};
     use detcd_transport::{KeepAlive, connect_with_window};
 
@@ -71,23 +76,47 @@ async fn unread_results_leave_room_for_another_client() {
         let (proxy, polite) =
             grpc_proxy(&member.address, &format!("{BUDGET} --cache-ttl=1h")).await;
         fill(&polite, 1).await;
+        polite
+            .range(RangeRequest { serializable: true, ..RangeRequest::between("k", "l") })
+            .await
+            .unwrap();
         let pings = KeepAlive { interval: PATIENCE, timeout: PATIENCE, while_idle: false };
         let careless =
             connect_with_window::<TokioRuntime>(&TcpNetwork, &proxy.address, pings, 1_024);
-        let (mut careless, mut unread) = (careless.await.unwrap(), Vec::new());
-        for _ in 0..20 {
+        let (mut careless, mut unread) = (careless.await.unwrap(), FuturesUnordered::new());
+        for _ in 0..8 {
             let request =
                 http::Request::post(format!("http://{}/etcdserverpb.KV/Range", proxy.address))
                     .header("content-type", "application/grpc")
                     .body(Body::new(format!("\0\0\0\0\x08\x0a\x01k\x12\x01l\x38{serializable}")));
             poll_fn(|task| careless.poll_ready(task)).await.unwrap();
-            unread.push(careless.call(request.unwrap()).await.unwrap());
+            unread.push(careless.call(request.unwrap()));
         }
-        unread.retain(|response| !response.headers().contains_key("grpc-status"));
-        assert_eq!((unread.len(), used(&proxy, "results").await / MIB), (4, 4));
+        let answered: Vec<_> = unread.by_ref().take(4).collect().await;
+        eventually("a wait", async || (slowed(&proxy, "memory").await == 1).then_some(())).await;
         assert!(polite.all().await.unwrap().len() > MIB);
-        drop((unread, careless));
+        let mut responses = tokio_stream::iter(answered).chain(unread);
+        while let Some(response) = responses.next().await {
+            assert!(used(&proxy, "results").await / MIB <= 4);
+            assert!(response.unwrap().collect().await.unwrap().to_bytes().len() > MIB);
+        }
         until_free(&proxy).await;
+    }
+}
+
+#[tokio::test]
+async fn waiting_reads_that_fill_the_room_of_calls_do_not_block_each_other() {
+    let member = Member::start().await;
+    for value_bytes in [20_000, 1_000_000] {
+        let (_proxy, user) = grpc_proxy(&member.address, "--memory-budget-bytes=4194304").await;
+        member.user().await.put("k", &"v".repeat(value_bytes)).await.unwrap();
+        let reads = futures_util::future::join_all((0..400).map(|_| user.all()));
+        for read in tokio::time::timeout(PATIENCE, reads).await.unwrap() {
+            match read {
+                Ok(pairs) => assert_eq!(pairs.len(), value_bytes + 2),
+                Err(refusal) => assert_eq!(refusal.message(), "there is no connection available"),
+            }
+        }
     }
 }
 
@@ -124,6 +153,34 @@ async fn a_client_with_too_many_streams_can_still_write_and_renew_its_lease() {
     assert_eq!(careless.renew(vec![7]).await.unwrap(), [600]);
     assert_eq!(User::at(&proxy.address).await.put("a", "2").await.unwrap(), 3);
     assert_eq!(slowed(&proxy, "memory").await, 1);
+}
+
+#[tokio::test]
+async fn a_new_watcher_waits_for_room_in_the_proxy_and_in_the_member() {
+    for (memory_budget_bytes, flags) in [(0, "--memory-budget-bytes=4194304"), (4 * MIB, "")] {
+        let member =
+            Member::with("http", Config { memory_budget_bytes, ..Config::default() }).await;
+        let (proxy, user) = grpc_proxy(&member.address, flags).await;
+        let (mut watch, mut created) = (user.watch(0).await, 0);
+        let is_slowed = async || {
+            slowed(&proxy, "memory").await > 0
+                || page(&member.address, "/metrics").await.contains("reason=\"memory\"")
+        };
+        loop {
+            watch.send(CreateRequest(WatchCreateRequest::key(format!("{created}")))).await;
+            tokio::select! {
+                response = watch.next() => assert!(!response.unwrap().canceled),
+                () = eventually("a wait", async || is_slowed().await.then_some(())) => break,
+            }
+            created += 1;
+        }
+        let revision = user.put("a", "1").await.unwrap();
+        watch.expect(revision, revision).await;
+        for watch_id in 1..=3 {
+            watch.send(CancelRequest(WatchCancelRequest { watch_id })).await;
+        }
+        while !watch.next().await.unwrap().created {}
+    }
 }
 
 #[tokio::test]

@@ -98,8 +98,12 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
-    pub(crate) async fn ask(&mut self, request: RequestUnion) -> WatchResponse {
+    pub(crate) async fn send(&self, request: RequestUnion) {
         self.requests.send(WatchRequest { request_union: Some(request) }).await.unwrap();
+    }
+
+    pub(crate) async fn ask(&mut self, request: RequestUnion) -> WatchResponse {
+        self.send(request).await;
         self.next().await.unwrap()
     }
 

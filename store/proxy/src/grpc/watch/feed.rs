@@ -11,6 +11,7 @@ use detcd_api::etcdserverpb::{
     WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
 };
 use detcd_runtime::Runtime;
+use detcd_transport::{exceeds_budget, lacks_memory};
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -25,6 +26,8 @@ use crate::grpc::{memory, methods};
 
 /// Delay before the watchers of a failed feed resume. Prevents a busy loop if a member ends each watch at once.
 const RESUME_PAUSE: Duration = Duration::from_millis(50);
+/// The same after a response that exceeds the free memory, because the member must prepare it again.
+const HUGE_RESPONSE_PAUSE: Duration = Duration::from_secs(10);
 
 pub(super) struct UpstreamWatch {
     link: Arc<Link>,
@@ -40,11 +43,12 @@ fn request(request: RequestUnion) -> Bytes {
 }
 
 impl UpstreamWatch {
+    /// `None` if the member has no memory for another stream now.
     pub(super) async fn open<R: Runtime>(
         watches: &Watches<R>,
         spec: &WatchSpec,
         start_revision: i64,
-    ) -> Result<Self, Status> {
+    ) -> Result<Option<Self>, Status> {
         let WatchSpec { key, range_end, filters, prev_kv, .. } = spec.clone();
         let create = &request(RequestUnion::CreateRequest(WatchCreateRequest {
             key,
@@ -60,12 +64,17 @@ impl UpstreamWatch {
         let open = |link: Arc<Link>| async move {
             let (requests, later) = mpsc::channel(1);
             let all = stream::iter([create.clone()]).chain(ReceiverStream::new(later)).boxed();
-            let reader = link.watches.call(methods::WATCH, &spec.caller, all).await?;
+            let reader = match link.watches.call(methods::WATCH, &spec.caller, all).await {
+                Err(Failure::Refused(it)) if it.message() == lacks_memory().message() => {
+                    return Ok(None);
+                }
+                reader => reader?,
+            };
             let account = watches.account.clone();
             let mut responses =
-                reader.messages(move |bytes| ready(memory::admit_events(&account, bytes)));
+                reader.messages(move |bytes| ready(memory::admit_events::<R>(&account, bytes)));
             let created = decode(next_message(&mut responses).await?)?;
-            Ok(Self { link, requests, responses, start_revision, created })
+            Ok(Some(Self { link, requests, responses, start_revision, created }))
         };
         watches.upstream.attempt(true, open).await
     }
@@ -117,6 +126,10 @@ impl UpstreamWatch {
                     let saved =
                         watches.in_group(&spec, |group| group.deliver(id, &Arc::new(response)));
                     watches.coalesced_events.inc_by(saved as u64);
+                }
+                Err(Failure::Refused(status)) if status.message() == exceeds_budget().message() => {
+                    R::sleep(HUGE_RESPONSE_PAUSE).await;
+                    break Err(Failure::Lost(String::new()));
                 }
                 Err(failure) => {
                     R::sleep(RESUME_PAUSE).await;

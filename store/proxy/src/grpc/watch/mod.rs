@@ -10,6 +10,7 @@
 mod feed;
 mod group;
 mod inbox;
+mod pause;
 mod session;
 
 use std::collections::BTreeMap;

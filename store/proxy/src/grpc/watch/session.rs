@@ -11,7 +11,7 @@ use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{ResponseHeader, WatchCreateRequest, WatchRequest, WatchResponse};
 use detcd_budget::{Account, Charge};
 use detcd_runtime::Runtime;
-use detcd_watch::{NO_WATCHER, fragments};
+use detcd_watch::{NO_WATCHER, Postponed, fragments};
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::mpsc;
@@ -20,6 +20,7 @@ use tonic::Status;
 use super::feed::UpstreamWatch;
 use super::group::Subscriber;
 use super::inbox::{Delivery, Inbox, Notification};
+use super::pause::Pause;
 use super::{WatchSpec, Watches};
 use crate::grpc::caller::Caller;
 use crate::grpc::codec::{Messages, decode};
@@ -41,7 +42,8 @@ struct Watcher {
 
 enum Work {
     Read(Delivery),
-    Accept(Result<Bytes, Status>),
+    Receive(Result<Bytes, Status>),
+    Retry(WatchRequest),
     Resume,
 }
 
@@ -49,6 +51,9 @@ pub(super) struct Session<R: Runtime> {
     watches: Arc<Watches<R>>,
     caller: Caller,
     requests: Messages,
+    postponed: Postponed,
+    before_create: Pause,
+    before_resume: Pause,
     inbox: Inbox,
     deliveries: mpsc::UnboundedReceiver<Delivery>,
     /// The watchers by proxy-wide id ("serial"). As on a member, a watcher that a compaction has canceled keeps its
@@ -62,7 +67,7 @@ pub(super) struct Session<R: Runtime> {
     ready: VecDeque<WatchResponse>,
     ready_charge: Charge,
     /// The wait for memory before a detached watcher resumes.
-    room: Option<BoxFuture<'static, Charge>>,
+    room: Option<BoxFuture<'static, ()>>,
     /// The latest header from a member, for the responses that the proxy makes itself.
     header: Option<ResponseHeader>,
     /// The kind of work that was tried last.
@@ -82,6 +87,9 @@ impl<R: Runtime> Session<R> {
             caller,
             // A client may half-close the stream and still receive events.
             requests: requests.chain(stream::pending()).boxed(),
+            postponed: Postponed::default(),
+            before_create: Pause::default(),
+            before_resume: Pause::default(),
             inbox,
             deliveries,
             watchers: BTreeMap::new(),
@@ -107,7 +115,8 @@ impl<R: Runtime> Session<R> {
             self.ready_charge.set(0);
             match poll_fn(|task| self.poll_work(task)).await {
                 Work::Read(delivery) => self.read(delivery)?,
-                Work::Accept(request) => self.accept(decode(request?)?).await?,
+                Work::Receive(request) => self.receive(decode(request?)?).await?,
+                Work::Retry(request) => self.accept(request).await?,
                 Work::Resume => self.resume().await?,
             }
         }
@@ -115,12 +124,19 @@ impl<R: Runtime> Session<R> {
 
     /// The kinds of work take turns, so that none starves the others.
     fn poll_work(&mut self, task: &mut Context<'_>) -> Poll<Work> {
-        for _ in 0..3 {
-            self.turn = (self.turn + 1) % 3;
+        // A detached watcher gets the member's memory first, because a compaction could end it.
+        let may_resume = !self.before_resume.lasts(task);
+        let may_create = !self.before_create.lasts(task) && may_resume;
+        for _ in 0..4 {
+            self.turn = (self.turn + 1) % 4;
             let work = match self.turn {
                 0 => self.deliveries.poll_recv(task).map(|delivery| delivery.map(Work::Read)),
-                1 => self.requests.poll_next_unpin(task).map(|request| request.map(Work::Accept)),
-                _ => self.poll_resume(task),
+                1 if !self.postponed.is_full() => {
+                    self.requests.poll_next_unpin(task).map(|request| request.map(Work::Receive))
+                }
+                2 if may_resume => self.poll_resume(task),
+                3 if may_create => Poll::Ready(self.postponed.pop_front().map(Work::Retry)),
+                _ => Poll::Pending,
             };
             if let Poll::Ready(Some(work)) = work {
                 return Poll::Ready(work);
@@ -133,18 +149,29 @@ impl<R: Runtime> Session<R> {
         if self.detached.is_empty() || !self.inbox.has_room() {
             return Poll::Ready(None);
         }
-        let wait = || Box::pin(memory::reserve::<R>(self.inbox.account.clone(), 0)) as _;
+        let wait = || Box::pin(memory::room_to_resume::<R>(self.inbox.account.clone())) as _;
         ready!(self.room.get_or_insert_with(wait).as_mut().poll(task));
         self.room = None;
         Poll::Ready(Some(Work::Resume))
     }
 
+    async fn receive(&mut self, request: WatchRequest) -> Result<(), Status> {
+        if self.postponed.must_follow(&request, |id| self.serials.contains_key(&id)) {
+            self.postponed.push_back(request, &self.inbox.account);
+            return Ok(());
+        }
+        self.accept(request).await
+    }
+
     async fn accept(&mut self, request: WatchRequest) -> Result<(), Status> {
         match request.request_union {
-            Some(RequestUnion::CreateRequest(create)) => {
-                let created = self.create(create).await?;
-                self.ready.push_back(created);
-            }
+            Some(RequestUnion::CreateRequest(create)) => match self.create(create.clone()).await? {
+                Some(created) => self.ready.push_back(created),
+                None => {
+                    self.postponed.push_front(create.into(), &self.inbox.account);
+                    self.before_create.begin::<R>();
+                }
+            },
             Some(RequestUnion::CancelRequest(cancel)) => self.cancel(cancel.watch_id),
             Some(RequestUnion::ProgressRequest(_)) => {
                 for (serial, watcher) in &mut self.watchers {
@@ -157,12 +184,16 @@ impl<R: Runtime> Session<R> {
         Ok(())
     }
 
-    async fn create(&mut self, mut create: WatchCreateRequest) -> Result<WatchResponse, Status> {
+    /// `None` if the proxy or the member has no memory for the watcher now.
+    async fn create(
+        &mut self,
+        mut create: WatchCreateRequest,
+    ) -> Result<Option<WatchResponse>, Status> {
         if create.watch_id != 0 && self.serials.contains_key(&create.watch_id) {
-            return Ok(self.refusal(Error::DuplicateWatchId.message()));
+            return Ok(Some(self.refusal(Error::DuplicateWatchId.message())));
         }
         if self.watchers.len() >= WATCHERS_MAX {
-            return Ok(self.refusal("the stream has too many watchers; open another one"));
+            return Ok(Some(self.refusal("the stream has too many watchers; open another one")));
         }
         self.watches.namespace.watch_request(&mut create);
         let WatchCreateRequest {
@@ -175,13 +206,13 @@ impl<R: Runtime> Session<R> {
             start_revision,
             watch_id,
         } = create;
-        // Clients resume their watches after this error, but give up a watcher that is refused.
-        let charge = self.inbox.account.admit_stream(WATCHER_BYTES + key.len() + range_end.len());
-        let charge = charge.map_err(|_| detcd_transport::lacks_memory())?;
+        let bytes = WATCHER_BYTES + key.len() + range_end.len();
+        let Ok(charge) = self.inbox.account.admit_stream(bytes) else { return Ok(None) };
         let spec = WatchSpec { key, range_end, filters, prev_kv, caller: self.caller.clone() };
         let source = UpstreamWatch::open(&self.watches, &spec, start_revision).await?;
+        let Some(source) = source else { return Ok(None) };
         if source.created.canceled {
-            return Ok(source.created);
+            return Ok(Some(source.created));
         }
         self.header = source.created.header;
         let id = if watch_id == 0 { self.free_id() } else { watch_id };
@@ -201,8 +232,9 @@ impl<R: Runtime> Session<R> {
                 _charge: charge,
             },
         );
+        self.before_create = Pause::default();
         self.attach(serial, next, source, false);
-        Ok(WatchResponse { created: true, ..self.about(id) })
+        Ok(Some(WatchResponse { created: true, ..self.about(id) }))
     }
 
     fn free_id(&mut self) -> i64 {
@@ -216,7 +248,11 @@ impl<R: Runtime> Session<R> {
     async fn resume(&mut self) -> Result<(), Status> {
         let Some((serial, next)) = self.detached.pop_front() else { return Ok(()) };
         let Some(watcher) = self.watchers.get(&serial) else { return Ok(()) };
-        let source = UpstreamWatch::open(&self.watches, &watcher.spec, next).await?;
+        let Some(source) = UpstreamWatch::open(&self.watches, &watcher.spec, next).await? else {
+            self.detached.push_front((serial, next));
+            self.before_resume.begin::<R>();
+            return Ok(());
+        };
         if source.created.canceled {
             // Usually the token has expired. After `Unavailable`, clients log in again and resume their watches.
             return Err(Status::unavailable(format!(
@@ -224,6 +260,7 @@ impl<R: Runtime> Session<R> {
                 source.created.cancel_reason
             )));
         }
+        self.before_resume = Pause::default();
         self.attach(serial, next, source, true);
         Ok(())
     }
