@@ -21,6 +21,7 @@ use detcd_daemon::Member;
 use detcd_node::replica::Replica;
 use detcd_node::runtime::Runtime as _;
 use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_node::storage::{Error, Storage};
 use detcd_node::{lost_log, wal};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -31,6 +32,8 @@ pub(crate) use self::disk::GuardedDisk;
 const PAUSE: Duration = Duration::from_millis(500);
 /// How long a stopping member waits for rows from other members.
 const MENDING_LIMIT: Duration = Duration::from_secs(5);
+/// The first pause after a failed attempt to mend the database. It doubles, because each attempt reads all data.
+const MENDING_PAUSE: Duration = Duration::from_secs(10);
 
 /// An accident after which the member cannot go on.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -118,12 +121,7 @@ impl Guard {
         let loss = TokioRuntime::blocking(move || disk.inspect()).await;
         if self.disk.take_cut_database() {
             let storage = self.replica.state().storage().clone();
-            self.mending = Some(tokio::spawn(async move {
-                match storage.mend().await {
-                    Ok(()) => tracing::info!("the database is complete again"),
-                    Err(error) => tracing::error!(%error, "cannot mend the database"),
-                }
-            }));
+            self.mending = Some(tokio::spawn(mend(storage)));
         }
         loss
     }
@@ -162,5 +160,20 @@ impl Guard {
             .map_err(|error| format!("{loss}, and a new log fails: {error}; {advice}"))?;
         tracing::error!("{loss}; the database has all writes; restarting with a new log");
         Ok(())
+    }
+}
+
+async fn mend(storage: Storage<TokioRuntime>) {
+    let mut pause = MENDING_PAUSE;
+    loop {
+        match storage.mend().await {
+            Ok(()) => return tracing::info!("the database is complete again"),
+            Err(error @ (Error::Full { .. } | Error::Replaced)) => {
+                tracing::error!(%error, "cannot mend the database; trying again in {pause:?}");
+            }
+            Err(error) => return tracing::error!(%error, "cannot mend the database"),
+        }
+        sleep(pause).await;
+        pause *= 2;
     }
 }
