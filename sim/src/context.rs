@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::resume_unwind;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
@@ -73,6 +73,8 @@ pub(crate) struct Node {
     blocking_nanos: Mutex<BTreeMap<TypeId, u64>>,
     /// The counter of this machine's allocated memory. `None` if memory is not measured.
     pub(crate) account: Option<Account>,
+    /// The limit that the machine's processes are told. Nothing enforces it.
+    pub(crate) memory_limit: OnceLock<u64>,
 }
 
 impl Node {
@@ -92,6 +94,7 @@ impl Node {
             ended_count: AtomicU64::new(0),
             blocking_nanos: Mutex::default(),
             account,
+            memory_limit: OnceLock::new(),
         }
     }
 
@@ -234,6 +237,12 @@ pub(crate) fn machine_name() -> Option<String> {
     let run = current();
     let is_machine = run.machines.borrow().contains(&id);
     is_machine.then(|| node().name.clone())
+}
+
+/// The memory limit of the calling task's machine, and its allocated bytes. `None` unless both are known.
+pub(crate) fn memory() -> Option<(u64, u64)> {
+    let node = IS_IN_TASK.get().then(node)?;
+    Some((*node.memory_limit.get()?, node.account.as_ref()?.live()))
 }
 
 /// Registers a task to be aborted at the end of the run, unless it belongs to a machine.

@@ -291,6 +291,12 @@ impl Host {
         self.machine.node.account.as_ref().map(Account::take_usage)
     }
 
+    /// Tells the machine's processes of a memory limit, and of how much they leave free. This needs
+    /// [`World::measure_memory`]. Nothing enforces the limit, so compare it with [`Usage::peak_bytes`].
+    pub fn limit_memory(&self, bytes: u64) {
+        self.machine.node.memory_limit.set(bytes).expect("a machine has one memory limit");
+    }
+
     /// The network interface for a process of this machine.
     pub fn network(&self) -> HostNetwork {
         self.machine.place.clone()

@@ -114,6 +114,14 @@ impl AsyncRuntime for SimRuntime {
 }
 
 impl detcd_node::runtime::Runtime for SimRuntime {
+    fn memory_limit() -> Option<u64> {
+        context::memory().map(|(limit, _)| limit)
+    }
+
+    fn free_memory() -> Option<u64> {
+        context::memory().map(|(limit, used)| limit.saturating_sub(used))
+    }
+
     fn wall_clock() -> Duration {
         context::node().clock.wall()
     }
