@@ -127,11 +127,16 @@ impl<R: Runtime> Admission<R> {
     /// One that exhausted the memory would do so again after each restart.
     async fn room_for_deletions(&self, caller: &Caller, request: &Txn) -> Result<(), Status> {
         let (state, begin) = (self.replica.state(), R::Instant::now());
-        loop {
-            let bytes = state.with_machine(|it| demand::deletion_bytes(request, it)) as u64;
-            if bytes <= SMALL_DELETION_BYTES || R::free_memory().is_none_or(|free| bytes <= free) {
-                return Ok(());
-            }
+        let excess = |txn: &Txn| {
+            let bytes = state.with_machine(|it| demand::deletion_bytes(txn, it)) as u64;
+            let fits =
+                bytes <= SMALL_DELETION_BYTES || R::free_memory().is_none_or(|free| bytes <= free);
+            (!fits).then_some(bytes)
+        };
+        while excess(request).is_some() {
+            let chosen = state.chosen_operations(request, &caller.account).await;
+            let success = chosen.map_err(|error| caller.read_error(error.into()))?;
+            let Some(bytes) = excess(&Txn { success, ..Txn::default() }) else { break };
             caller.account.report(Reason::Memory);
             if begin.elapsed() >= self.replica.config().request_timeout() {
                 return Err(Status::resource_exhausted(format!(
@@ -142,5 +147,6 @@ impl<R: Runtime> Admission<R> {
             }
             R::sleep(RECHECK).await;
         }
+        Ok(())
     }
 }

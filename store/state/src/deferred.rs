@@ -13,7 +13,7 @@ use detcd_storage::Frozen;
 use openraft_rt::Select2;
 use tokio::sync::mpsc;
 
-use super::key_values::{KeyValues, Protobuf};
+use super::key_values::{KeyValues, Protobuf, WithoutValue};
 
 /// The read ends if the client needs longer for one part, because the rows keep compacted files on the disk.
 const PART_TIME_MAX: Duration = Duration::from_secs(120);
@@ -31,6 +31,8 @@ pub(super) struct Source<R: Runtime> {
     pub(super) revisions: Vec<Revision>,
     pub(super) account: Account,
     pub(super) part_bytes: usize,
+    pub(super) part_rows: usize,
+    pub(super) keys_only: bool,
     /// The encoded length of each key-value.
     pub(super) lens: Arc<Vec<usize>>,
 }
@@ -75,14 +77,18 @@ impl<R: Runtime> Source<R> {
         let (lens, mut end) = (&self.lens, 0);
         while end < lens.len() {
             let (start, mut bytes) = (end, 0);
-            while end < lens.len() && bytes < self.part_bytes.max(1) {
+            while end < lens.len() && bytes < self.part_bytes.max(1) && end - start < self.part_rows
+            {
                 (end, bytes) = (end + 1, bytes + lens[end]);
             }
             let slot = R::timeout(PART_TIME_MAX, sender.reserve()).await.ok()?.ok()?;
             let charge = self.account.reserve_part(bytes).await;
             let _turn = self.account.read_turn(bytes).await;
-            let rows = self.rows.read::<Protobuf>(&self.revisions[start..end]);
-            slot.send((KeyValues::Packed(rows.await.ok()??), charge));
+            let rows = match &self.revisions[start..end] {
+                revisions if self.keys_only => self.rows.read::<WithoutValue>(revisions).await,
+                revisions => self.rows.read::<Protobuf>(revisions).await,
+            };
+            slot.send((KeyValues::Packed(rows.ok()??), charge));
         }
         Some(())
     }

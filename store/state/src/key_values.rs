@@ -28,6 +28,25 @@ impl Encoding for Protobuf {
     }
 }
 
+/// Like [`Protobuf`], for a range with `keys_only`.
+pub(super) struct WithoutValue;
+
+impl WithoutValue {
+    fn of(row: RowRef<'_>) -> RowRef<'_> {
+        RowRef { value: row.value.map(|(header, _)| (header, &[][..])), ..row }
+    }
+}
+
+impl Encoding for WithoutValue {
+    fn len(row: RowRef<'_>) -> usize {
+        encoded_row_len(Self::of(row))
+    }
+
+    fn encode(row: RowRef<'_>, out: &mut Vec<u8>) {
+        encode_row(Self::of(row), out);
+    }
+}
+
 impl KeyValues {
     pub fn count(&self) -> usize {
         match self {

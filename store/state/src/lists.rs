@@ -1,12 +1,12 @@
 //! Reads the lists of a transaction from the history, after the transaction has run without them.
 
 use detcd_budget::{Account, Charge};
-use detcd_machine::{List, Range, RangeReader, SortTarget, Txn, TxnOp};
+use detcd_machine::{List, Outcome, Range, RangeReader, SortTarget, Txn, TxnOp};
 use detcd_runtime::Runtime;
 
 use super::read::{ATTEMPTS_MAX, Pin, Read, SOURCE_BYTES};
 use super::value_sort::{SORTED_ROW_BYTES, limit_of};
-use super::{ChargedRange, Delivery, ReadError, State};
+use super::{Answer, ChargedRange, Delivery, ReadError, State};
 
 /// The memory of a list and of its response, besides the keys.
 const LIST_BYTES: usize = 1 << 10;
@@ -27,9 +27,13 @@ impl<R: Runtime> State<R> {
         account: &'a Account,
     ) -> Result<ListReader<'a, R>, ReadError> {
         let ranges = Vec::from_iter(txn.operations().into_iter().filter_map(TxnOp::listed_range));
-        if !txn.is_read_only() {
-            let mut room = account.result();
-            while let Err(error) = self.charge_keys(&ranges, account, &mut room).await {
+        if !txn.is_read_only()
+            && self.charge_keys(&ranges, account, &mut account.result()).await.is_err()
+        {
+            let (chosen, mut room) =
+                (self.chosen_operations(txn, account).await?, account.result());
+            let chosen = Vec::from_iter(chosen.iter().filter_map(TxnOp::listed_range));
+            while let Err(error) = self.charge_keys(&chosen, account, &mut room).await {
                 let ReadError::Exhausted(_) = error else { return Err(error) };
                 account.wait_for_room(&mut room).await?;
             }
@@ -39,6 +43,31 @@ impl<R: Runtime> State<R> {
         let readable = oldest.unwrap_or(i64::MAX).max(core.machine.compact_revision());
         let pin = self.pin(readable.min(core.machine.revision()));
         Ok(ListReader { state: self, account, _pin: pin })
+    }
+
+    /// The operations of the branches that `txn` would take on this member now, in any order. Writes that this member
+    /// has not applied yet can still change the choice.
+    pub async fn chosen_operations(
+        &self,
+        txn: &Txn,
+        account: &Account,
+    ) -> Result<Vec<TxnOp>, ReadError> {
+        let (mut open, mut chosen) = (vec![txn], Vec::new());
+        while let Some(txn) = open.pop() {
+            let condition = Txn { compare: txn.compare.clone(), ..Txn::default() };
+            let branch = match self.read_txn_for(&condition, account, &mut account.result()).await?
+            {
+                Some(Answer { outcome: Ok(Outcome::Txn(it)), .. }) if !it.succeeded => &txn.failure,
+                _ => &txn.success,
+            };
+            for op in branch {
+                match op {
+                    TxnOp::Txn(nested) => open.push(nested),
+                    op => chosen.push(op.clone()),
+                }
+            }
+        }
+        Ok(chosen)
     }
 
     /// Charges what reading the `ranges` would take now, besides their values.
@@ -52,11 +81,9 @@ impl<R: Runtime> State<R> {
         for range in ranges {
             charge.grow(LIST_BYTES + SOURCE_BYTES)?;
             // Applying the transaction reports an unreadable revision.
-            let Ok(mut reader) = self.with_machine(|it| RangeReader::new(it, range)) else {
-                continue;
-            };
-            let earlier = charge.bytes();
-            self.select(&mut reader, range, (account, charge), epoch).await?;
+            let Ok(reader) = self.with_machine(|it| RangeReader::new(it, range)) else { continue };
+            let (mut reader, earlier) = (reader.with_values(), charge.bytes());
+            self.select(&mut reader, None, (account, charge), epoch).await?;
             if range.sort_target == SortTarget::Value {
                 let (keys, peak) = (reader.selected_count(), charge.bytes());
                 charge.grow(keys * SORTED_ROW_BYTES)?;

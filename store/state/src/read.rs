@@ -14,7 +14,7 @@ use openraft_rt::Instant;
 
 use super::State;
 use super::deferred::{Deferred, Source};
-use super::key_values::{KeyValues, Protobuf};
+use super::key_values::{KeyValues, Protobuf, WithoutValue};
 
 /// Maximum number of attempts. An attempt fails if a snapshot replaces the state during the read. The next attempt
 /// waits for the end of that installation, so only a member that never catches up reaches the limit.
@@ -214,15 +214,31 @@ impl<R: Runtime> State<R> {
         epoch: u64,
     ) -> Result<Option<Read<R>>, ReadError> {
         let earlier = charge.bytes();
-        let Some(mut wanted) = self.select(&mut reader, range, (account, charge), epoch).await?
+        let answer = |RangeOutcome { kvs, more, count }| RangeAnswer {
+            revision,
+            kvs: KeyValues::Shared(kvs),
+            more,
+            count,
+        };
+        if range.keys_only {
+            let with_values = reader.with_values();
+            // The index has the keys, but their copies must stay in memory. Rows can be read again later.
+            if range.sort_target != SortTarget::Value {
+                // Only the list of a transaction must leave room for further lists.
+                let bare_keys = Some(if earlier == 0 { Delivery::Whole } else { delivery });
+                match self.select(&mut reader, bare_keys, (account, charge), epoch).await {
+                    Err(ReadError::Exhausted(_)) => charge.set(earlier),
+                    done => return Ok(done?.map(|_| (answer(reader.finish()), None))),
+                }
+            }
+            reader = with_values;
+        }
+        let Some(mut wanted) = self.select(&mut reader, None, (account, charge), epoch).await?
         else {
             return Ok(None);
         };
         let RangeOutcome { more, count, .. } = reader.totals();
-        let answer = |kvs| RangeAnswer { revision, kvs: KeyValues::Shared(kvs), more, count };
-        if range.keys_only && range.sort_target != SortTarget::Value {
-            return Ok(Some((answer(reader.finish().kvs), None)));
-        }
+        let answer = |kvs| answer(RangeOutcome { kvs, more, count });
         // The boxed futures are large and rarely needed. Boxing them keeps the future of every range small.
         if range.sort_target == SortTarget::Value {
             let listed = charge.bytes();
@@ -230,7 +246,10 @@ impl<R: Runtime> State<R> {
             match Box::pin(self.storage.values_for(&wanted, account, keep)).await {
                 Ok(Some(rows)) if self.is_still(epoch) => {
                     reader.accept(rows);
-                    let kvs = reader.finish().kvs;
+                    let mut kvs = reader.finish().kvs;
+                    if range.keys_only {
+                        kvs.iter_mut().for_each(|kv| *kv = without_value(kv));
+                    }
                     let size = |kv: &Arc<KeyValue>| BARE_KEY_BYTES + kv.key.len() + kv.value.len();
                     charge.set(earlier + kvs.iter().map(size).sum::<usize>());
                     return Ok(Some((answer(kvs), None)));
@@ -246,12 +265,8 @@ impl<R: Runtime> State<R> {
             wanted = sorted;
         }
         drop(reader);
-        if range.keys_only {
-            let keys = Box::pin(self.without_values(wanted, account)).await?;
-            return Ok(keys.map(|keys| (answer(keys), None)));
-        }
         let listed = charge.bytes();
-        if wanted.len() <= self.sizes().chunk_rows {
+        if !range.keys_only && wanted.len() <= self.sizes().chunk_rows {
             let keep = |bytes| Ok(self.keep(charge, (listed, bytes), delivery)?);
             match self.storage.values_for(&wanted, account, keep).await {
                 Ok(rows) => return Ok(rows.map(|rows| (answer(rows), None))),
@@ -259,19 +274,21 @@ impl<R: Runtime> State<R> {
                 Err(error) => return Err(error),
             }
         }
-        Box::pin(self.pack(answer(Vec::new()), wanted, (account, delivery), charge)).await
+        let rows = (wanted, range.keys_only);
+        Box::pin(self.pack(answer(Vec::new()), rows, (account, delivery), charge)).await
     }
 
-    /// Walks the index, and returns the rows that the reader still needs.
+    /// Walks the index, and returns the rows that the reader still needs. `bare_keys` is set if the reader collects
+    /// the keys themselves.
     pub(super) async fn select(
         &self,
         reader: &mut RangeReader,
-        range: &Range,
+        bare_keys: Option<Delivery>,
         (account, charge): (&Account, &mut Charge),
         epoch: u64,
     ) -> Result<Option<Vec<Revision>>, ReadError> {
         let (chunk_rows, mut wanted, mut turn) = (self.sizes().chunk_rows, Vec::new(), None);
-        let key_bytes = if range.keys_only { BARE_KEY_BYTES } else { LISTED_KEY_BYTES };
+        let key_bytes = if bare_keys.is_some() { BARE_KEY_BYTES } else { LISTED_KEY_BYTES };
         let (earlier, mut peak_keys) = (charge.bytes(), 1);
         loop {
             // An error means that the revision being read is gone. `pin` protects it from compaction, so a snapshot
@@ -281,7 +298,11 @@ impl<R: Runtime> State<R> {
             };
             drop(turn.take());
             let listed = reader.selected_count() * key_bytes + reader.copied_key_bytes();
-            charge.grow((earlier + listed).saturating_sub(charge.bytes()))?;
+            let more = (earlier + listed).saturating_sub(charge.bytes());
+            match bare_keys {
+                Some(delivery) => self.keep(charge, (earlier, more), delivery)?,
+                None => charge.grow(more)?,
+            }
             peak_keys = peak_keys.max(reader.selected_count());
             let is_full = match chunk {
                 Chunk::Rows(revisions) => {
@@ -298,7 +319,7 @@ impl<R: Runtime> State<R> {
             };
             // Normally, all rows are fetched together at the end, so that each database block is read only once. A
             // keys-only read fetches after every chunk instead, so that it never holds all values in memory.
-            if range.keys_only && range.sort_target != SortTarget::Value && !wanted.is_empty() {
+            if bare_keys.is_some() && !wanted.is_empty() {
                 let rows =
                     Box::pin(self.without_values(std::mem::take(&mut wanted), account)).await?;
                 let Some(rows) = rows.filter(|_| self.is_still(epoch)) else { return Ok(None) };
@@ -325,9 +346,7 @@ impl<R: Runtime> State<R> {
             };
             for (revision, row) in rows {
                 let Row::Value(kv) = row else { return Ok(None) };
-                // The key and the value share one buffer.
-                let (key, value) = (Bytes::copy_from_slice(&kv.key), Bytes::new());
-                keys.insert(revision, Arc::new(KeyValue { key, value, ..*kv }));
+                keys.insert(revision, without_value(&kv));
             }
         }
         Ok(revisions.iter().map(|revision| keys.remove(revision)).collect())
@@ -337,7 +356,7 @@ impl<R: Runtime> State<R> {
     async fn pack(
         &self,
         answer: RangeAnswer,
-        revisions: Vec<Revision>,
+        (revisions, keys_only): (Vec<Revision>, bool),
         (account, delivery): (&Account, Delivery),
         charge: &mut Charge,
     ) -> Result<Option<Read<R>>, ReadError> {
@@ -345,7 +364,11 @@ impl<R: Runtime> State<R> {
         let keep = |bytes| {
             self.keep(charge, (listed, bytes), delivery).inspect_err(|_| charge.set(listed)).is_ok()
         };
-        match self.storage.packed_values_for::<Protobuf>(&revisions, account, keep).await? {
+        let wanted = match keys_only {
+            true => self.storage.packed_values_for::<WithoutValue>(&revisions, account, keep).await,
+            false => self.storage.packed_values_for::<Protobuf>(&revisions, account, keep).await,
+        };
+        match wanted? {
             None => Ok(None),
             Some(Wanted::Kept(rows)) => {
                 Ok(Some((RangeAnswer { kvs: KeyValues::Packed(rows), ..answer }, None)))
@@ -355,7 +378,11 @@ impl<R: Runtime> State<R> {
                 charge.set(listed + SOURCE_BYTES);
                 let (account, part_bytes) = (account.clone(), self.sizes().chunk_bytes);
                 let (rows, lens) = (rows.into(), lens.into());
-                Ok(Some((answer, Some(Source { rows, revisions, account, part_bytes, lens }))))
+                // Reading a key means reading its value, whose size `lens` does not show.
+                let part_rows = if keys_only { self.sizes().chunk_rows } else { usize::MAX };
+                let source =
+                    Source { rows, revisions, account, part_bytes, part_rows, keys_only, lens };
+                Ok(Some((answer, Some(source))))
             }
         }
     }
@@ -388,4 +415,9 @@ impl<R: Runtime> State<R> {
         let pins = self.pins.lock().expect("no panic happens while the lock is held");
         pins.first_key_value().map(|(revision, _)| *revision)
     }
+}
+
+/// Copies the key, because it shares one buffer with the value.
+fn without_value(kv: &KeyValue) -> Arc<KeyValue> {
+    Arc::new(KeyValue { key: Bytes::copy_from_slice(&kv.key), value: Bytes::new(), ..*kv })
 }

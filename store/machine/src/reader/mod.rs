@@ -107,6 +107,16 @@ impl RangeReader {
         Ok(reader)
     }
 
+    /// A reader of the same keys that ignores `keys_only`. Call this before the first step.
+    #[must_use]
+    pub fn with_values(&self) -> Self {
+        assert_eq!(self.met, 0, "the reader has begun");
+        let (mut request, unwalked) = (self.request, self.unwalked.clone());
+        request.keys_only = false;
+        let (picks, slots, awaited) = Default::default();
+        Self { request, unwalked, picks, slots, awaited, ..*self }
+    }
+
     /// The pinned revision. Compaction must keep the rows that are visible at this revision until the reader has
     /// finished.
     #[must_use]

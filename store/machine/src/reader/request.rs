@@ -8,7 +8,7 @@ use crate::index::{Direction, Seen};
 use crate::row::KeyValue;
 use crate::span::Span;
 
-#[derive(Debug)]
+#[derive(Debug, Clone, Copy)]
 pub(super) struct Request {
     pub(super) limit: Option<usize>,
     pub(super) is_descending: bool,
@@ -22,7 +22,7 @@ pub(super) struct Request {
 }
 
 /// Inclusive bounds; 0 means no bound.
-#[derive(Debug)]
+#[derive(Debug, Clone, Copy)]
 struct Bounds {
     min: i64,
     max: i64,

@@ -10,6 +10,7 @@ use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::*;
 use detcd_api::mvccpb::KeyValue;
+use detcd_api::v3electionpb::{CampaignRequest, LeaderRequest, LeaderResponse, ProclaimRequest};
 use detcd_node::grpc::Channel;
 use detcd_runtime::Runtime;
 use futures_util::future::join_all;
@@ -25,16 +26,25 @@ type R = SimRuntime;
 const SECOND: Duration = Duration::from_secs(1);
 const BUDGET_BYTES: usize = 4 << 20;
 
-fn pick<T: Copy>(choices: &[T]) -> T {
+pub(crate) fn pick<T: Copy>(choices: &[T]) -> T {
     choices[R::random_u64() as usize % choices.len()]
 }
 
-async fn connect(host: &ClientHost) -> Client<Channel> {
+pub(crate) async fn connect(host: &ClientHost) -> Client<Channel> {
     host.api(1, SECOND).await.unwrap()
 }
 
 fn with_small_budget<F: Future<Output = ()> + Send + 'static>(
     seed: u64,
+    test: fn(Cluster, ClientHost) -> F,
+) {
+    with_memory(seed, None, test);
+}
+
+/// With a `limit`, the member chooses its own sizes.
+pub(crate) fn with_memory<F: Future<Output = ()> + Send + 'static>(
+    seed: u64,
+    limit: Option<u64>,
     test: fn(Cluster, ClientHost) -> F,
 ) {
     run(seed, move || async move {
@@ -43,10 +53,13 @@ fn with_small_budget<F: Future<Output = ()> + Send + 'static>(
         let world = World::new(Trace::default(), network);
         let mut config = ClusterConfig::with_members(1);
         world.measure_memory();
-        config.member.memory_budget_bytes = BUDGET_BYTES;
-        let sizes = &mut config.member.sizes;
-        (sizes.row_cache_bytes, sizes.log_cache_bytes, sizes.chunk_bytes) = (0, 0, 64 << 10);
+        if limit.is_none() {
+            config.member.memory_budget_bytes = BUDGET_BYTES;
+            let sizes = &mut config.member.sizes;
+            (sizes.row_cache_bytes, sizes.log_cache_bytes, sizes.chunk_bytes) = (0, 0, 64 << 10);
+        }
         let cluster = Cluster::boot(&world, &config);
+        limit.inspect(|limit| cluster.host(1).limit_memory(*limit));
         let host = cluster.client("client", 1);
         R::sleep(5 * SECOND).await;
         let task = host.host().spawn(test(cluster, host.clone()));
@@ -288,25 +301,113 @@ fn small_writes_wait_for_room_for_their_previous_values() {
     });
 }
 
+/// Writes a thousand keys of 1 KB.
+async fn write_long_keys(client: &Client<Channel>) {
+    for batch in 0..10 {
+        let put = |at| PutRequest::new(format!("{batch}/{at:01000}"), format!("{}", at % 7)).into();
+        let txn = TxnRequest { success: (0..100).map(put).collect(), ..Default::default() };
+        client.kv().txn(txn).await.unwrap();
+    }
+}
+
 #[test]
-fn a_write_whose_keys_would_not_fit_changes_nothing() {
+fn lists_without_values_may_exceed_the_budget() {
+    with_small_budget(1, |cluster, host| async move {
+        let client = connect(&host).await;
+        write_long_keys(&client).await;
+        for sort_target in [SortTarget::Key, SortTarget::Mod, SortTarget::Value] {
+            let (sort_target, sort_order) = (sort_target.into(), SortOrder::Descend.into());
+            let range = RangeRequest { sort_target, sort_order, ..RangeRequest::all() };
+            let mut kvs = client.kv().range(range.clone()).await.unwrap().into_inner().kvs;
+            kvs.iter_mut().for_each(|kv| kv.value.clear());
+            let before = cluster.host(1).take_usage().unwrap().live_bytes;
+            let success = vec![RangeRequest { keys_only: true, ..range }.into(); 12];
+            let txn = client.kv().txn(TxnRequest { success, ..Default::default() }).await.unwrap();
+            for op in txn.into_inner().responses {
+                let Some(response_op::Response::ResponseRange(list)) = op.response else {
+                    panic!()
+                };
+                assert!(list.kvs == kvs);
+            }
+            let held = cluster.host(1).take_usage().unwrap().peak_bytes - before;
+            assert!((held as usize) < BUDGET_BYTES, "the client takes {held} bytes");
+        }
+    });
+}
+
+#[test]
+fn a_write_fails_unchanged_only_if_the_keys_of_its_chosen_branch_would_not_fit() {
     with_small_budget(1, |_, host| async move {
         let client = connect(&host).await;
-        for batch in 0..10 {
-            let put = |at| PutRequest::new(format!("{batch}/{at:01000}"), "").into();
-            let txn = TxnRequest { success: (0..100).map(put).collect(), ..Default::default() };
-            client.kv().txn(txn).await.unwrap();
-        }
+        write_long_keys(&client).await;
         let keys = RangeRequest { keys_only: true, min_mod_revision: 1, ..RangeRequest::all() };
         let first =
             RangeRequest { limit: 1, sort_target: SortTarget::Create.into(), ..keys.clone() };
-        for (list, code, count) in [(keys, Code::ResourceExhausted, 0), (first, Code::Ok, 1)] {
-            let success = [vec![PutRequest::new("new", "").into()], vec![list.into(); 6]].concat();
-            let answer = client.kv().txn(TxnRequest { success, ..Default::default() }).await;
+        let branch = |list: &RangeRequest| {
+            [vec![PutRequest::new("new", "").into()], vec![list.clone().into(); 50]].concat()
+        };
+        for (created, code, count) in [(0, Code::ResourceExhausted, 0), (1, Code::Ok, 1)] {
+            let compare = vec![Compare::created_at("absent", created)];
+            let txn = TxnRequest { compare, success: branch(&keys), failure: branch(&first) };
+            let answer = client.kv().txn(txn).await;
             assert_eq!(answer.map_or_else(|status| status.code(), |_| Code::Ok), code);
             let found = client.kv().range(RangeRequest::key("new")).await.unwrap();
             assert_eq!(found.into_inner().count, count);
         }
+    });
+}
+
+#[test]
+fn unread_observers_take_bounded_memory_and_miss_no_value() {
+    with_small_budget(1, |cluster, host| async move {
+        let (leader, careless) = (connect(&host).await, connect(&host).await);
+        let campaign = CampaignRequest { name: "e".into(), ..Default::default() };
+        let key = leader.election().campaign(campaign).await.unwrap().into_inner().leader;
+        let mut observers = Vec::new();
+        for _ in 0..30 {
+            let observer = careless.election().observe(LeaderRequest { name: "e".into() }).await;
+            observers.push(observer.unwrap().into_inner());
+            observers.last_mut().unwrap().message().await.unwrap();
+        }
+        let before = cluster.host(1).take_usage().unwrap().live_bytes;
+        let value = |number| Bytes::from(vec![number; 100_000]);
+        for number in 0..40 {
+            let request = ProclaimRequest { leader: key.clone(), value: value(number) };
+            leader.election().proclaim(request).await.unwrap();
+            R::sleep(SECOND / 10).await;
+        }
+        let read = async |mut observer: tonic::Streaming<LeaderResponse>| {
+            for number in 0..40 {
+                assert!(
+                    observer.message().await.unwrap().unwrap().kv.unwrap().value == value(number)
+                );
+            }
+        };
+        join_all(observers.into_iter().map(read)).await;
+        let held = cluster.host(1).take_usage().unwrap().peak_bytes - before;
+        assert!((held as usize) < 3 * BUDGET_BYTES, "the client takes {held} bytes");
+    });
+}
+
+#[test]
+fn a_flood_of_new_watchers_is_held_back_and_its_stream_goes_on() {
+    with_small_budget(1, |_, host| async move {
+        let client = connect(&host).await;
+        let key = || vec![b'k'; 7 << 10];
+        let create = move |_| WatchRequest::from(WatchCreateRequest::key(key()));
+        let open = async |count| {
+            let requests = stream::iter((0..count).map(create));
+            let mut responses = client.watch().watch(requests).await.unwrap().into_inner();
+            while let Ok(created) = R::timeout(SECOND, responses.next()).await {
+                assert!(!created.unwrap().unwrap().canceled);
+            }
+            responses
+        };
+        let (few, mut flood) = (open(100).await, open(5_000).await);
+        drop(few);
+        assert!(flood.message().await.unwrap().unwrap().created);
+        connect(&host).await.kv().put(PutRequest::new(key(), "")).await.unwrap();
+        while flood.message().await.unwrap().unwrap().events.is_empty() {}
     });
 }
 
