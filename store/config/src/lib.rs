@@ -253,13 +253,18 @@ impl Config {
         }
     }
 
-    /// Shrinks the default cache and the default queues of writes to fit a small memory limit.
+    /// Shrinks the default caches, queues and segments to fit a small memory limit.
     pub fn fitted_sizes<R: Runtime>(&self) -> Sizes {
-        let (default, most) = (Sizes::default(), memory_limit::<R>() / 8);
-        let fit = |bytes: usize, default| if bytes == default { bytes.min(most) } else { bytes };
+        let fit = |size: fn(&Sizes) -> usize, parts: usize| match size(&self.sizes) {
+            bytes if bytes == size(&Sizes::default()) => bytes.min(memory_limit::<R>() / parts),
+            chosen => chosen,
+        };
         Sizes {
-            row_cache_bytes: fit(self.sizes.row_cache_bytes, default.row_cache_bytes),
-            pending_bytes: fit(self.sizes.pending_bytes, default.pending_bytes),
+            row_cache_bytes: fit(|it| it.row_cache_bytes, 8),
+            pending_bytes: fit(|it| it.pending_bytes, 8),
+            log_cache_bytes: fit(|it| it.log_cache_bytes, 32),
+            // A segment has eight times this size, and its keys are sorted in memory.
+            unsynced_bytes: fit(|it| it.unsynced_bytes, 256),
             ..self.sizes
         }
     }

@@ -1,4 +1,4 @@
-//! Lists the live keys, for tests and the simulator.
+//! Measures and lists the keys.
 //!
 //! Client requests use [`crate::RangeReader`] instead, which reads in bounded steps.
 
@@ -20,6 +20,12 @@ pub struct LiveKey {
 }
 
 impl Machine {
+    /// An estimate of the memory that keys, revisions and leases take. Values stay on the disk.
+    #[must_use]
+    pub fn memory_bytes(&self) -> usize {
+        self.index().memory_bytes() + self.leases().memory_bytes()
+    }
+
     #[must_use]
     pub fn live_key_count(&self) -> usize {
         self.index().count(&Span::all())

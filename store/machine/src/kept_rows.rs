@@ -37,6 +37,10 @@ impl KeptRows {
     pub fn step(&mut self, machine: &Machine, keys_max: usize) -> bool {
         assert!(keys_max > 0, "keys_max must be positive to make progress");
         let Some(span) = self.unwalked.take() else { return false };
+        // Growing by steps would take up to three times the memory.
+        if self.rows.capacity() == 0 {
+            self.rows.reserve_exact(machine.index().len());
+        }
         let bound = Revision { main: self.at, sub: i64::MAX };
         let mut left = keys_max;
         let _ =

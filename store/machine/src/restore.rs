@@ -184,7 +184,7 @@ impl Restorer {
         let mut unknown = None;
         let _ = index.walk(&Span::all(), Keys::Live, Direction::Ascending, &mut |key, history| {
             let lease = history.latest().and_then(|seen| seen.lease).unwrap_or(0);
-            if lease != 0 && !leases.restore_key(lease, key) {
+            if lease != 0 && !leases.add_key(lease, key) {
                 unknown = Some(RestoreError::Lease { key: Bytes::copy_from_slice(key), lease });
                 return ControlFlow::Break(());
             }

@@ -1,4 +1,5 @@
 //! What a member knows against its own data: the members that have other data, and whether its state is only a copy.
+//! It also notes which of its alarms it may clear.
 //!
 //! Empty files keep this knowledge across restarts. Their names are their whole content, so each change is atomic.
 
@@ -11,6 +12,7 @@ use tokio::sync::Notify;
 
 const COPY: &str = "unconfirmed-copy";
 const RECENT_CONFLICT: &str = "recent-conflict";
+const CLIENT_ALARM: &str = "nospace-by-client";
 /// The other member's id, its generation and the conflict's suffix follow.
 const DISPUTE: &str = "dispute-";
 
@@ -65,6 +67,8 @@ pub struct Findings {
     pub is_copy: bool,
     /// Whether this member has recently seen other data. If so, it clears its own CORRUPT alarm once it is not fenced.
     pub has_recent_conflict: bool,
+    /// Whether a client has raised this member's NOSPACE alarm. If so, the member does not clear it.
+    pub has_client_alarm: bool,
     /// How many checks were asked for. Equal fingerprints prove nothing until a check has begun after the last request.
     pub checks_wanted: u64,
 }
@@ -89,7 +93,11 @@ impl Findings {
             .disputes
             .iter()
             .map(|(id, it)| format!("{DISPUTE}{id:x}-{}{}", it.generation, it.conflict.suffix()));
-        let flags = [(self.is_copy, COPY), (self.has_recent_conflict, RECENT_CONFLICT)];
+        let flags = [
+            (self.is_copy, COPY),
+            (self.has_recent_conflict, RECENT_CONFLICT),
+            (self.has_client_alarm, CLIENT_ALARM),
+        ];
         names.chain(flags.into_iter().filter(|it| it.0).map(|it| it.1.to_owned())).collect()
     }
 
@@ -105,6 +113,7 @@ impl Findings {
         let is_copy = names.iter().any(|name| name == COPY);
         let mut findings = Self { is_copy, checks_wanted: u64::from(is_copy), ..Self::default() };
         findings.has_recent_conflict = names.iter().any(|name| name == RECENT_CONFLICT);
+        findings.has_client_alarm = names.iter().any(|name| name == CLIENT_ALARM);
         names.iter().filter_map(dispute).for_each(|(id, dispute)| findings.add(id, dispute));
         findings
     }
@@ -119,7 +128,7 @@ struct Files {
 
 /// Whether a file holds a finding.
 pub fn owns(name: &str) -> bool {
-    [COPY, RECENT_CONFLICT].contains(&name) || name.starts_with(DISPUTE)
+    [COPY, RECENT_CONFLICT, CLIENT_ALARM].contains(&name) || name.starts_with(DISPUTE)
 }
 
 /// Whether a data directory with these files has data that other members dispute.

@@ -234,6 +234,8 @@ impl<R: Runtime> Replica<R> {
         let replica = self.clone();
         tasks.until_stop(async move { replica.clear_no_space_alarm().await });
         let replica = self.clone();
+        tasks.until_stop(async move { replica.remember_client_alarm().await });
+        let replica = self.clone();
         tasks.until_stop(async move { replica.watch_growth().await });
         let replica = self.clone();
         tasks.until_stop(async move { meter::count_late_heartbeats(&replica).await });

@@ -1,8 +1,10 @@
 //! Enforces the database quota, and raises and clears the NOSPACE alarm.
+//!
+//! The alarm also protects the memory, because the index of all keys stays there.
 
 use std::time::Duration;
 
-use detcd_machine::{Alarm, AlarmCommand, AlarmKind, Command, Requester};
+use detcd_machine::{Alarm, AlarmCommand, AlarmKind, Command, Machine, Requester};
 use detcd_runtime::Runtime;
 
 use crate::{Replica, Unavailable};
@@ -11,6 +13,11 @@ use crate::{Replica, Unavailable};
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The shortest time between two checks of a growing database.
 const GROWTH_PAUSE: Duration = Duration::from_millis(200);
+/// The same once the index takes an eighth of the memory limit, because long keys can grow it very fast.
+const LARGE_INDEX_PAUSE: Duration = Duration::from_millis(20);
+/// The alarm begins when the free memory is below the index divided by this. etcd's larger index would not fit then.
+const RAISING_PARTS: u64 = 3;
+const CLEARING_PARTS: u64 = 2;
 
 impl<R: Runtime> Replica<R> {
     /// The unused part of this member's quota.
@@ -38,22 +45,44 @@ impl<R: Runtime> Replica<R> {
         }
     }
 
-    /// Raises the alarm when writes through other members have filled this member's quota. Runs until the member stops.
+    fn index_bytes(&self) -> u64 {
+        self.inner.state.with_machine(Machine::memory_bytes) as u64
+    }
+
+    /// An index below a third of the `limit` is not to blame for a shortage.
+    fn lacks_memory(&self, limit: Option<u64>, parts: u64) -> bool {
+        let index = self.index_bytes();
+        limit.is_some_and(|limit| index > limit / 3)
+            && R::free_memory().is_some_and(|free| free < index / parts)
+    }
+
+    /// Raises the alarm when the applied writes have filled this member's quota or memory. Runs until the member stops.
     pub(crate) async fn watch_growth(&self) {
         let state = &self.inner.state;
-        let is_due = || {
-            self.free_bytes() == 0 && self.alarms().iter().all(|it| it.kind != AlarmKind::NoSpace)
-        };
         loop {
             state.space().grown().await;
+            let limit = R::memory_limit();
+            let is_due = || {
+                (self.free_bytes() == 0 || self.lacks_memory(limit, RAISING_PARTS))
+                    && self.alarms().iter().all(|it| it.kind != AlarmKind::NoSpace)
+            };
             // A member that lags must not raise the alarm for space that the others have freed.
             if is_due() && self.read_barrier().await.is_ok() {
                 let compacted = state.with_machine(|machine| machine.compact_revision());
                 if state.compacted(compacted).await.is_ok() && is_due() {
+                    if self.free_bytes() > 0 {
+                        tracing::error!(
+                            "index-bytes" = self.index_bytes(),
+                            "limit-bytes" = limit,
+                            "the keys fill the memory, so writes stop with NOSPACE; \
+                             delete keys and compact, or add memory"
+                        );
+                    }
                     self.raise_no_space_alarm().await;
                 }
             }
-            R::sleep(GROWTH_PAUSE).await;
+            let is_large = limit.is_some_and(|limit| self.index_bytes() > limit / 8);
+            R::sleep(if is_large { LARGE_INDEX_PAUSE } else { GROWTH_PAUSE }).await;
         }
     }
 
@@ -68,6 +97,7 @@ impl<R: Runtime> Replica<R> {
             if !may_clear
                 || !self.alarms().contains(&alarm)
                 || self.inner.state.space().is_frozen(alarm.member)
+                || self.lacks_memory(R::memory_limit(), CLEARING_PARTS)
             {
                 continue;
             }
@@ -76,6 +106,28 @@ impl<R: Runtime> Replica<R> {
                 Ok(_) => tracing::info!(used, quota, "cleared the NOSPACE alarm"),
                 Err(error) => tracing::debug!(%error, "failed to clear the NOSPACE alarm"),
             }
+        }
+    }
+
+    /// Remembers across restarts whether a client has raised this member's NOSPACE alarm. Runs until the member stops.
+    pub(crate) async fn remember_client_alarm(&self) {
+        let (space, evidence, member) =
+            (self.inner.state.space(), self.evidence(), self.member_id());
+        let mut is_stored = evidence.findings().has_client_alarm;
+        // If the alarm is not applied yet, the log repeats its command.
+        if is_stored && self.alarms().contains(&self.no_space_alarm()) {
+            space.freeze(member);
+        }
+        loop {
+            let is_frozen = space.is_frozen(member);
+            if is_frozen != is_stored {
+                evidence.change(|it| it.has_client_alarm = is_frozen);
+                if let Err(error) = evidence.store::<R>().await {
+                    tracing::warn!(%error, "cannot store who has raised the NOSPACE alarm");
+                }
+                is_stored = is_frozen;
+            }
+            space.frozen_changed().await;
         }
     }
 

@@ -14,6 +14,7 @@ pub struct Space {
     grown: Notify,
     /// The members whose active NOSPACE alarm a client has raised.
     frozen: Mutex<BTreeSet<u64>>,
+    frozen_changed: Notify,
 }
 
 impl Space {
@@ -23,10 +24,11 @@ impl Space {
             Command::Alarm(AlarmCommand::Activate(alarm))
                 if alarm.kind == AlarmKind::NoSpace && *by != Requester::Member =>
             {
-                self.frozen().insert(alarm.member);
+                self.freeze(alarm.member);
             }
             Command::Alarm(AlarmCommand::Deactivate(alarm)) if alarm.kind == AlarmKind::NoSpace => {
                 self.frozen().remove(&alarm.member);
+                self.frozen_changed.notify_one();
             }
             Command::Lease(LeaseCommand::Grant(_)) => self.grown.notify_one(),
             _ if applied.events.iter().any(|it| it.kind == EventKind::Put) => {
@@ -41,9 +43,19 @@ impl Space {
         self.grown.notified().await;
     }
 
-    /// Whether a client has raised the member's NOSPACE alarm. A restart forgets this.
+    /// Whether a client has raised the member's NOSPACE alarm.
     pub fn is_frozen(&self, member: u64) -> bool {
         self.frozen().contains(&member)
+    }
+
+    pub fn freeze(&self, member: u64) {
+        self.frozen().insert(member);
+        self.frozen_changed.notify_one();
+    }
+
+    /// Returns once [`Self::is_frozen`] may have changed since the previous call.
+    pub async fn frozen_changed(&self) {
+        self.frozen_changed.notified().await;
     }
 
     fn frozen(&self) -> MutexGuard<'_, BTreeSet<u64>> {

@@ -14,6 +14,9 @@ type Level<V> = Vec<(Box<[u8]>, Node<V>)>;
 pub(crate) struct BulkLoad<V> {
     leaves: Level<V>,
     len: usize,
+    key_bytes: usize,
+    /// The number of calls of `entry`.
+    pub(super) rows: usize,
     /// The following fields describe the unfinished leaf. Only the first `values.len()` keys are valid.
     separator: Box<[u8]>,
     keys: [Vec<u8>; FANOUT],
@@ -23,6 +26,7 @@ pub(crate) struct BulkLoad<V> {
 impl<V: Liveness + Default> BulkLoad<V> {
     /// The value of `key`; `None` if a greater key was already added.
     pub(crate) fn entry(&mut self, key: &[u8]) -> Option<&mut V> {
+        self.rows += 1;
         if let Some(last) = self.keys[..self.values.len()].last() {
             let order = key.cmp(last);
             if order.is_le() {
@@ -35,6 +39,7 @@ impl<V: Liveness + Default> BulkLoad<V> {
         key.clone_into(&mut self.keys[self.values.len()]);
         self.values.push(V::default());
         self.len += 1;
+        self.key_bytes += key.len();
         self.values.last_mut()
     }
 
@@ -44,7 +49,7 @@ impl<V: Liveness + Default> BulkLoad<V> {
         loop {
             let (separator, last) = level.pop().expect("a level has a node");
             match level.last_mut() {
-                None => return Tree::with_root(last, self.len),
+                None => return Tree::with_root(last, self.len, self.key_bytes),
                 Some((_, left)) if last.fanout() < FANOUT_MIN => left.append(&separator, last),
                 Some(_) => {
                     level.push((separator, last));

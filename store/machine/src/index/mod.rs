@@ -25,9 +25,15 @@ use self::tree::{Tree, Visitor};
 use crate::row::Revision;
 use crate::span::Span;
 
+/// The approximate memory of a key besides its bytes, and of each of its revisions.
+const KEY_BYTES: usize = 48;
+const REVISION_BYTES: usize = 24;
+
 #[derive(Debug)]
 pub(crate) struct Index {
     tree: Tree<History>,
+    /// The number of revisions of all keys.
+    rows: usize,
     recent: Recent,
     /// Main revision of the newest change.
     newest: i64,
@@ -35,11 +41,11 @@ pub(crate) struct Index {
 
 impl Index {
     pub(crate) fn new(revision: i64) -> Self {
-        Self { tree: Tree::new(), recent: Recent::since(revision), newest: revision }
+        Self { tree: Tree::new(), rows: 0, recent: Recent::since(revision), newest: revision }
     }
 
     pub(crate) fn loaded(revision: i64, keys: BulkLoad<History>) -> Self {
-        Self { tree: keys.finish(), ..Self::new(revision) }
+        Self { rows: keys.rows, tree: keys.finish(), ..Self::new(revision) }
     }
 
     pub(crate) fn newest(&self) -> i64 {
@@ -49,6 +55,10 @@ impl Index {
     /// Number of keys, including deleted keys whose history is not compacted yet.
     pub(crate) fn len(&self) -> usize {
         self.tree.len()
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.tree.len() * KEY_BYTES + self.tree.key_bytes() + self.rows * REVISION_BYTES
     }
 
     pub(crate) fn get(&self, key: &[u8]) -> Option<&History> {
@@ -115,6 +125,7 @@ impl Index {
         if seen.version == 1 {
             self.recent.born(revision.main, key);
         }
+        self.rows += 1;
         self.newest = revision.main;
         (before, seen)
     }
@@ -123,11 +134,13 @@ impl Index {
         let last = self.tree.update(key, |history| history.delete(revision));
         assert!(last.is_some(), "deleting a key that is not alive at {revision:?}");
         self.recent.died(revision.main, key);
+        self.rows += 1;
         self.newest = revision.main;
     }
 
-    /// Changes the history of a key during a restore. Unlike `put`, it does not update the list of recent changes.
+    /// Adds a row to the history of a key during a restore. Unlike `put`, it does not update the list of recent changes.
     pub(crate) fn restore<R>(&mut self, key: &[u8], change: impl FnOnce(&mut History) -> R) -> R {
+        self.rows += 1;
         self.tree.update(key, change)
     }
 
@@ -164,6 +177,7 @@ impl Index {
             ControlFlow::Continue(())
         });
         assert!(looked_at.max(removed.len()) <= keys_max, "a step exceeds {keys_max} keys");
+        self.rows -= removed.len();
         for key in emptied {
             self.tree.remove(&key);
         }

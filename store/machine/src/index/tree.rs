@@ -37,20 +37,25 @@ pub(crate) type Visitor<'a, 'v, V> = dyn FnMut(&'a [u8], &'a V) -> ControlFlow<(
 pub(crate) struct Tree<V> {
     root: Node<V>,
     len: usize,
+    key_bytes: usize,
 }
 
 impl<V: Liveness> Tree<V> {
     pub(crate) fn new() -> Self {
-        Self { root: Node::Leaf(Leaf::default()), len: 0 }
+        Self::with_root(Node::Leaf(Leaf::default()), 0, 0)
     }
 
-    pub(super) fn with_root(root: Node<V>, len: usize) -> Self {
-        Self { root, len }
+    pub(super) fn with_root(root: Node<V>, len: usize, key_bytes: usize) -> Self {
+        Self { root, len, key_bytes }
     }
 
     /// Number of entries, including dead entries.
     pub(crate) fn len(&self) -> usize {
         self.len
+    }
+
+    pub(super) fn key_bytes(&self) -> usize {
+        self.key_bytes
     }
 
     pub(crate) fn get(&self, key: &[u8]) -> Option<&V> {
@@ -107,7 +112,10 @@ impl<V: Liveness> Tree<V> {
         V: Default,
     {
         let Updated { result, inserted, split, .. } = self.root.update(key, change);
-        self.len += usize::from(inserted);
+        if inserted {
+            self.len += 1;
+            self.key_bytes += key.len();
+        }
         if let Some(split) = split {
             let left = std::mem::replace(&mut self.root, Node::Leaf(Leaf::default()));
             self.root = Node::parent(left, &split.separator, split.right);
@@ -118,6 +126,7 @@ impl<V: Liveness> Tree<V> {
     pub(crate) fn remove(&mut self, key: &[u8]) -> Option<V> {
         let removed = self.root.remove(key)?;
         self.len -= 1;
+        self.key_bytes -= key.len();
         if let Some(only) = self.root.take_only_child() {
             self.root = only;
         }

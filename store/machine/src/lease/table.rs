@@ -4,6 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
+/// The approximate memory of a lease with its deadline, and of an attached key besides its bytes.
+const LEASE_BYTES: usize = 200;
+const ATTACHED_BYTES: usize = 64;
+
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Lease {
     /// The granted TTL in seconds.
@@ -34,6 +38,8 @@ impl Lease {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LeaseTable {
     leases: BTreeMap<i64, Lease>,
+    /// The memory of all attached keys.
+    attached_bytes: usize,
 }
 
 impl LeaseTable {
@@ -57,6 +63,10 @@ impl LeaseTable {
         self.leases.is_empty()
     }
 
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.leases.len() * LEASE_BYTES + self.attached_bytes
+    }
+
     pub(crate) fn get_mut(&mut self, id: i64) -> Option<&mut Lease> {
         self.leases.get_mut(&id)
     }
@@ -78,22 +88,20 @@ impl LeaseTable {
         if before == lease {
             return;
         }
-        if let Some(before) = self.leases.get_mut(&before) {
-            before.keys.remove(key);
+        if self.leases.get_mut(&before).is_some_and(|before| before.keys.remove(key)) {
+            self.attached_bytes -= ATTACHED_BYTES + key.len();
         }
-        if lease != 0 {
-            let lease = self.leases.get_mut(&lease).expect("the lease was looked up before");
-            // Copies the key, because a slice would keep the whole request buffer in memory.
-            lease.keys.insert(Bytes::copy_from_slice(key));
-        }
+        assert!(lease == 0 || self.add_key(lease, key), "the lease was looked up before");
     }
 
-    /// Attaches a key to its lease during a restore. Returns false if the lease does not exist.
+    /// Attaches a key that has no lease. Returns false if the lease does not exist.
     #[must_use]
-    pub(crate) fn restore_key(&mut self, id: i64, key: &[u8]) -> bool {
-        match self.leases.get_mut(&id) {
-            Some(lease) => lease.keys.insert(Bytes::copy_from_slice(key)),
-            None => false,
+    pub(crate) fn add_key(&mut self, id: i64, key: &[u8]) -> bool {
+        let Some(lease) = self.leases.get_mut(&id) else { return false };
+        // Copies the key, because a slice would keep the whole request buffer in memory.
+        if lease.keys.insert(Bytes::copy_from_slice(key)) {
+            self.attached_bytes += ATTACHED_BYTES + key.len();
         }
+        true
     }
 }

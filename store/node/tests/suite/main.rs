@@ -1,8 +1,10 @@
 //! Tests of several parts of a member together, in a simulated cluster.
 
+mod alarms;
 mod compaction;
 mod lost_leader;
 mod memory_budget;
+mod memory_limit;
 mod row_cache;
 mod watchers;
 

@@ -27,7 +27,9 @@ pub(super) fn alarms(facts: &Facts) -> Check {
     let errors = facts.readings().flat_map(|(_, reading)| &reading.status.errors);
     for (id, kind) in errors.filter_map(|error| alarm(error)).collect::<BTreeSet<_>>() {
         let repair = match kind {
-            "NOSPACE" => "Free space, or raise --quota-backend-bytes.",
+            "NOSPACE" => {
+                "Free space, or raise --quota-backend-bytes. If the member's log blames the memory, add memory."
+            }
             "CORRUPT" => {
                 "The alarm does not prove which member is damaged. Save a snapshot of each, compare \
                  `detcdctl endpoint hashkv --cluster`, and see \"Fenced members\" in the manual."

@@ -191,6 +191,7 @@ impl World {
 
     fn restart(&mut self) {
         let restored = self.store.restore();
+        assert_eq!(restored.memory_bytes(), self.machine.memory_bytes());
         assert_eq!(restored.digest(), self.machine.digest());
         assert_eq!(restored.key_count(), self.machine.key_count());
         assert_eq!(restored.compaction_pending(), self.machine.compaction_pending());
