@@ -20,6 +20,7 @@ mod preflight;
 mod profiles;
 mod proxy;
 mod reload;
+mod restart;
 mod self_signed;
 mod settings;
 mod signals;
@@ -31,8 +32,7 @@ mod traces;
 
 use std::ffi::c_int;
 use std::io::{self, Write as _};
-use std::os::unix::process::CommandExt as _;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 use std::sync::Arc;
 
 use detcd_daemon as daemon;
@@ -49,7 +49,8 @@ use self::guard::{Guard, GuardedDisk};
 use self::logging::Log;
 use self::no_fsync::Unsynced;
 use self::reload::Reloads;
-use self::settings::{Invocation, Refusal, Settings, Task};
+use self::restart::restart;
+use self::settings::{Refusal, Settings, Task};
 use self::signals::{EndSignal, STOP_LIMIT};
 
 /// Uses mimalloc, because after a large read glibc's allocator keeps most of the freed memory
@@ -68,6 +69,7 @@ enum Reason {
 }
 
 fn main() -> ExitCode {
+    restart::fit_allocator();
     if let Some(code) = proxy::run().or_else(backup::run).or_else(takeover::run) {
         return code;
     }
@@ -116,20 +118,6 @@ fn run_member(settings: Settings) -> ExitCode {
             }
             ExitCode::FAILURE
         }
-    }
-}
-
-/// Runs the program anew with the same process id, so that a repair needs no supervisor. Returns only on failure.
-fn restart((arguments, variables): Invocation) -> io::Error {
-    let mut arguments = arguments.into_iter();
-    match std::env::current_exe() {
-        Ok(program) => Command::new(program)
-            .arg0(arguments.next().unwrap_or_default())
-            .args(arguments)
-            .env_clear()
-            .envs(variables)
-            .exec(),
-        Err(error) => error,
     }
 }
 

@@ -325,3 +325,20 @@ async fn a_torn_tail_is_cut_off_and_everything_before_it_is_kept() {
         member.kill();
     }
 }
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_small_memory_limit_tunes_the_allocator_and_keeps_the_process_name() {
+    for (ulimit, is_tuned) in [("-d 262144", true), ("-d 4000000", false)] {
+        let folder = Scratch::new();
+        let link = folder.path().join("etcd");
+        std::os::unix::fs::symlink(BINARY, &link).unwrap();
+        let mut member = Member::alone(&link);
+        member.ulimit = Some(ulimit);
+        member.start();
+        connected(&member).await;
+        let read = |name| fs::read_to_string(format!("/proc/{}/{name}", member.pid())).unwrap();
+        assert_eq!(read("environ").contains("MIMALLOC_PURGE_DELAY=0"), is_tuned);
+        assert_eq!(read("comm"), "etcd\n");
+    }
+}
