@@ -175,8 +175,9 @@ async fn ordered_reads_do_not_go_back_after_a_failover() {
     let (_proxy, user) = grpc_proxy(&endpoints, "--experimental-serializable-ordering").await;
     assert_eq!(user.cached().await.unwrap(), "a=1");
     relay.cut(true).await;
-    let refusal = eventually("a failover", async || user.cached().await.err()).await;
-    assert!(refusal.message().contains("has not reached revision 2"), "{refusal}");
+    let is_behind =
+        |refusal: &tonic::Status| refusal.message().contains("has not reached revision 2");
+    eventually("a refusal", async || user.cached().await.err().filter(is_behind)).await;
     behind.user().await.put("a", "2").await.unwrap();
     assert_eq!(user.cached().await.unwrap(), "a=2");
 }

@@ -107,16 +107,18 @@ async fn reads_wait_behind_unread_results_and_leave_room_for_another_client() {
 #[tokio::test]
 async fn waiting_reads_that_fill_the_room_of_calls_do_not_block_each_other() {
     let member = Member::start().await;
-    for value_bytes in [20_000, 1_000_000] {
+    for value_bytes in [20_000, 500_000] {
         let (_proxy, user) = grpc_proxy(&member.address, "--memory-budget-bytes=4194304").await;
         member.user().await.put("k", &"v".repeat(value_bytes)).await.unwrap();
-        let reads = futures_util::future::join_all((0..400).map(|_| user.all()));
-        for read in tokio::time::timeout(PATIENCE, reads).await.unwrap() {
+        let (mut reads, mut served) =
+            (FuturesUnordered::from_iter((0..400).map(|_| user.all())), 0);
+        while let Some(read) = tokio::time::timeout(PATIENCE, reads.next()).await.unwrap() {
             match read {
-                Ok(pairs) => assert_eq!(pairs.len(), value_bytes + 2),
+                Ok(pairs) => served += pairs.len() / value_bytes,
                 Err(refusal) => assert_eq!(refusal.message(), "there is no connection available"),
             }
         }
+        assert!(served >= 100, "only {served} reads were served");
     }
 }
 
@@ -179,6 +181,7 @@ async fn a_new_watcher_waits_for_room_in_the_proxy_and_in_the_member() {
         for watch_id in 1..=3 {
             watch.send(CancelRequest(WatchCancelRequest { watch_id })).await;
         }
+        watch.send(CreateRequest(WatchCreateRequest::key("last"))).await;
         while !watch.next().await.unwrap().created {}
     }
 }

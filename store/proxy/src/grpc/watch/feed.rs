@@ -128,6 +128,7 @@ impl UpstreamWatch {
                     watches.coalesced_events.inc_by(saved as u64);
                 }
                 Err(Failure::Refused(status)) if status.message() == exceeds_budget().message() => {
+                    watches.in_group(&spec, |group| group.mark_lagging(id));
                     R::sleep(HUGE_RESPONSE_PAUSE).await;
                     break Err(Failure::Lost(String::new()));
                 }

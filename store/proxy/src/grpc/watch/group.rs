@@ -162,6 +162,11 @@ impl Group {
         }
     }
 
+    /// Keeps watchers that need later revisions from moving to feed `id`.
+    pub(super) fn mark_lagging(&mut self, id: u64) {
+        self.feeds.entry(id).and_modify(|feed| feed.is_current = false);
+    }
+
     /// Removes feed `id`, and sends each of its watchers `notification(subscriber.next)`.
     pub(super) fn end(&mut self, id: u64, notification: impl Fn(i64) -> Notification) {
         for (watcher, subscriber) in

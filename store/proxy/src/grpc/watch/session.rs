@@ -126,7 +126,7 @@ impl<R: Runtime> Session<R> {
     fn poll_work(&mut self, task: &mut Context<'_>) -> Poll<Work> {
         // A detached watcher gets the member's memory first, because a compaction could end it.
         let may_resume = !self.before_resume.lasts(task);
-        let may_create = !self.before_create.lasts(task) && may_resume;
+        let may_create = !self.before_create.lasts(task) && self.detached.is_empty();
         for _ in 0..4 {
             self.turn = (self.turn + 1) % 4;
             let work = match self.turn {
