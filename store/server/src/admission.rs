@@ -134,6 +134,7 @@ impl<R: Runtime> Admission<R> {
             (!fits).then_some(bytes)
         };
         while excess(request).is_some() {
+            self.replica.read_barrier().await.map_err(error_mapping::unavailable)?;
             let chosen = state.chosen_operations(request, &caller.account).await;
             let success = chosen.map_err(|error| caller.read_error(error.into()))?;
             let Some(bytes) = excess(&Txn { success, ..Txn::default() }) else { break };

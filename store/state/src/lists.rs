@@ -55,12 +55,16 @@ impl<R: Runtime> State<R> {
         let (mut open, mut chosen) = (vec![txn], Vec::new());
         while let Some(txn) = open.pop() {
             let condition = Txn { compare: txn.compare.clone(), ..Txn::default() };
-            let branch = match self.read_txn_for(&condition, account, &mut account.result()).await?
-            {
-                Some(Answer { outcome: Ok(Outcome::Txn(it)), .. }) if !it.succeeded => &txn.failure,
-                _ => &txn.success,
+            let answer = self.read_txn_for(&condition, account, &mut account.result()).await?;
+            let branches = match answer {
+                Some(Answer { outcome: Ok(Outcome::Txn(it)), .. }) if it.succeeded => {
+                    [&txn.success[..], &[]]
+                }
+                Some(_) => [&txn.failure[..], &[]],
+                // The compared keys change all the time.
+                None => [&txn.success[..], &txn.failure],
             };
-            for op in branch {
+            for op in branches.into_iter().flatten() {
                 match op {
                     TxnOp::Txn(nested) => open.push(nested),
                     op => chosen.push(op.clone()),

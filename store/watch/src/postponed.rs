@@ -9,12 +9,15 @@ use prost::Message;
 
 /// A stream reads no further request while this much waits. More would take the memory that the watcher waits for.
 const BYTES_MAX: usize = 64 << 10;
+/// The same if the connection's waiting requests have used up their share.
+const SCARCE_BYTES_MAX: usize = 4 << 10;
 
 /// A new watcher that waits for memory, and the requests after it. The gRPC proxy shares this.
 #[derive(Debug, Default)]
 pub struct Postponed {
     requests: VecDeque<(WatchRequest, Charge)>,
     bytes: usize,
+    is_scarce: bool,
 }
 
 impl Postponed {
@@ -49,6 +52,7 @@ impl Postponed {
         let (bytes, mut charge) = (memory_of(request), account.unread());
         self.bytes += bytes;
         charge.set(bytes);
+        self.is_scarce = account.admit_waiting(0).is_err();
         charge
     }
 
@@ -64,7 +68,7 @@ impl Postponed {
 
     /// Whether the stream must read no further request. Flow control then holds back its client.
     pub fn is_full(&self) -> bool {
-        self.bytes >= BYTES_MAX
+        self.bytes >= if self.is_scarce { SCARCE_BYTES_MAX } else { BYTES_MAX }
     }
 }
 
