@@ -4,8 +4,9 @@ use std::env;
 use std::ffi::OsStr;
 use std::io;
 use std::os::unix::process::CommandExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 
 use detcd_node::runtime::Runtime as _;
 use detcd_node::runtime::tokio::TokioRuntime;
@@ -23,8 +24,9 @@ pub(crate) fn fit_allocator() {
         && TokioRuntime::memory_limit().is_some_and(|limit| limit <= SMALL_LIMIT_BYTES)
     {
         let variables = env::vars_os().chain([(PURGE_DELAY.into(), "0".into())]);
-        // The program also works with the default.
         _ = restart((env::args_os().collect(), variables.collect()));
+        // The program also works with the default, but the failed attempt has made SIGPIPE fatal.
+        _ = signal_hook::flag::register(signal_hook::consts::SIGPIPE, Arc::default());
     }
 }
 
@@ -43,6 +45,8 @@ pub(crate) fn restart((arguments, variables): Invocation) -> io::Error {
 /// Prefers the link through which the program was started, because it names the process, for example for `pkill etcd`.
 fn program(name: &OsStr) -> io::Result<PathBuf> {
     let (own, search_path) = (env::current_exe()?, env::var_os("PATH").unwrap_or_default());
-    let mut links = env::split_paths(&search_path).chain([".".into()]).map(|it| it.join(name));
+    let mut links = env::split_paths(&search_path)
+        .chain([".".into()])
+        .map(|it| Path::new(".").join(it).join(name));
     Ok(links.find(|link| link.canonicalize().is_ok_and(|it| it == own)).unwrap_or(own))
 }
