@@ -22,6 +22,11 @@ impl Pause {
         self.sleep = Some(Box::pin(R::sleep(self.length)));
     }
 
+    /// Whether the last attempt has failed.
+    pub(super) fn has_begun(&self) -> bool {
+        !self.length.is_zero()
+    }
+
     pub(super) fn lasts(&mut self, task: &mut Context<'_>) -> bool {
         self.sleep.take_if(|sleep| sleep.as_mut().poll(task).is_ready());
         self.sleep.is_some()

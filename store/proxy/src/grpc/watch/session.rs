@@ -124,9 +124,8 @@ impl<R: Runtime> Session<R> {
 
     /// The kinds of work take turns, so that none starves the others.
     fn poll_work(&mut self, task: &mut Context<'_>) -> Poll<Work> {
-        // A detached watcher gets the member's memory first, because a compaction could end it.
         let may_resume = !self.before_resume.lasts(task);
-        let may_create = !self.before_create.lasts(task) && self.detached.is_empty();
+        let may_create = !self.before_create.lasts(task) && !self.is_resume_refused();
         for _ in 0..4 {
             self.turn = (self.turn + 1) % 4;
             let work = match self.turn {
@@ -145,6 +144,11 @@ impl<R: Runtime> Session<R> {
         Poll::Pending
     }
 
+    /// A detached watcher gets the member's memory before a new one, because a compaction could end it.
+    fn is_resume_refused(&self) -> bool {
+        self.before_resume.has_begun() && !self.detached.is_empty()
+    }
+
     fn poll_resume(&mut self, task: &mut Context<'_>) -> Poll<Option<Work>> {
         if self.detached.is_empty() || !self.inbox.has_room() {
             return Poll::Ready(None);
@@ -156,7 +160,10 @@ impl<R: Runtime> Session<R> {
     }
 
     async fn receive(&mut self, request: WatchRequest) -> Result<(), Status> {
-        if self.postponed.must_follow(&request, |id| self.serials.contains_key(&id)) {
+        let is_new = matches!(request.request_union, Some(RequestUnion::CreateRequest(_)));
+        if self.postponed.must_follow(&request, |id| self.serials.contains_key(&id))
+            || is_new && self.is_resume_refused()
+        {
             self.postponed.push_back(request, &self.inbox.account);
             return Ok(());
         }
