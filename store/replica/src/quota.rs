@@ -15,7 +15,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const GROWTH_PAUSE: Duration = Duration::from_millis(200);
 /// The same once the index takes an eighth of the memory limit, because long keys can grow it very fast.
 const LARGE_INDEX_PAUSE: Duration = Duration::from_millis(20);
-/// The alarm begins when the free memory is below the index divided by this. etcd's larger index would not fit then.
+/// The alarm is raised when the free memory is less than the index's size divided by this number.
 const RAISING_PARTS: u64 = 3;
 const CLEARING_PARTS: u64 = 2;
 
@@ -49,7 +49,7 @@ impl<R: Runtime> Replica<R> {
         self.inner.state.with_machine(Machine::memory_bytes) as u64
     }
 
-    /// An index below a third of the `limit` is not to blame for a shortage.
+    /// False if the index takes at most a third of the `limit`, because something else has then caused the shortage.
     fn lacks_memory(&self, limit: Option<u64>, parts: u64) -> bool {
         let index = self.index_bytes();
         limit.is_some_and(|limit| index > limit / 3)
