@@ -20,6 +20,8 @@ pub(crate) struct Capacity {
     bytes: AtomicUsize,
     /// The memory that the process has beyond the floor; `usize::MAX` for a fixed capacity.
     headroom: AtomicUsize,
+    /// This much of the free memory does not count as free.
+    pub(crate) set_aside: AtomicUsize,
     measure: Measure,
     next_measurement: Mutex<Duration>,
     now: Clock,
@@ -29,7 +31,8 @@ impl Capacity {
     /// `bytes` holds as long as `measure` has no answer.
     pub(crate) fn new(bytes: usize, measure: Measure, now: Clock) -> Self {
         let (bytes, headroom) = (bytes.into(), usize::MAX.into());
-        let capacity = Self { bytes, headroom, measure, next_measurement: Mutex::default(), now };
+        let (set_aside, next_measurement) = Default::default();
+        let capacity = Self { bytes, headroom, set_aside, measure, next_measurement, now };
         capacity.refresh(0);
         capacity
     }
@@ -57,7 +60,8 @@ impl Capacity {
         let Some((limit, free)) = (self.measure)() else { return };
         let [limit, free] = [limit, free].map(|it| usize::try_from(it).unwrap_or(usize::MAX));
         let floor = (limit / 16).min(FLOOR_BYTES_MAX);
-        self.bytes.store((free.saturating_add(charged) / 2).clamp(floor, limit / 2), Relaxed);
+        let spare = free.saturating_add(charged).saturating_sub(self.set_aside.load(Relaxed));
+        self.bytes.store((spare / 2).clamp(floor, limit / 2), Relaxed);
         self.headroom.store(free.saturating_sub(floor), Relaxed);
     }
 }
@@ -75,9 +79,14 @@ mod tests {
         let seconds = AtomicU64::new(0);
         let now = Arc::new(move || Duration::from_secs(seconds.fetch_add(1, Relaxed)));
         let capacity = Capacity::new(1, || Some((1600, FREE.load(Relaxed))), now);
-        for (free, charged, expected) in
-            [(1000, 0, 500), (700, 300, 500), (1500, 900, 800), (0, 0, 100)]
-        {
+        for (free, charged, set_aside, expected) in [
+            (1000, 0, 0, 500),
+            (700, 300, 0, 500),
+            (700, 300, 400, 300),
+            (1500, 900, 0, 800),
+            (0, 0, 0, 100),
+        ] {
+            capacity.set_aside.store(set_aside, Relaxed);
             FREE.store(free, Relaxed);
             capacity.refresh(charged);
             assert_eq!(

@@ -16,6 +16,7 @@ mod turns;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -105,6 +106,11 @@ impl Budget {
             now,
             sleep: |time| Box::pin(R::sleep(time)),
         }))
+    }
+
+    /// Keeps `bytes` of the free memory from clients, in place of the earlier amount. A fixed budget ignores this.
+    pub fn set_aside(&self, bytes: usize) {
+        self.0.pool.capacity.set_aside.store(bytes, Relaxed);
     }
 
     /// Opens the account of a connection from `address`.

@@ -60,3 +60,4 @@ pub use outcome::{
 pub use reader::{Chunk, RangeReader};
 pub use restore::{RestoreError, Restorer, RowHeaders, SortedRestorer};
 pub use row::{KeyValue, Revision, Row, Rows};
+pub use write::DELETION_BYTES;

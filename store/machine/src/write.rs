@@ -15,8 +15,13 @@ use crate::reader::{Chunk, RangeReader};
 use crate::row::{KeyValue, Revision, Row, Rows};
 use crate::span::Span;
 
-/// The revision and the digest follow the rows of a write.
-const META_CHANGES: usize = 2;
+/// The revision, the digest and the removal of a lease can follow the rows of a write.
+const META_CHANGES: usize = 3;
+/// A deletion looks up this many keys at a time.
+const DELETION_STEP_KEYS: usize = 1024;
+/// The memory that a deleted key takes until its commit, besides a copy of the key: its event, its change, its
+/// tombstone, and its entry in the index.
+pub const DELETION_BYTES: usize = 500;
 
 pub(crate) struct Write<'a> {
     index: &'a mut Index,
@@ -77,29 +82,43 @@ impl<'a> Write<'a> {
     }
 
     pub(crate) fn delete_range(&mut self, delete: &DeleteRange) -> DeleteRangeOutcome {
-        let doomed = live_keys(self.index, &Span::new(&delete.key, &delete.range_end));
-        let mut outcome = DeleteRangeOutcome::default();
-        // The allocator keeps the buffers that a list outgrows for a while.
-        self.effects.changes.reserve(doomed.len() + META_CHANGES);
-        self.effects.events.reserve(doomed.len());
-        for (key, seen) in doomed {
-            if delete.prev_kv {
-                outcome.prev_kvs.push(self.value(seen.revision));
+        let mut rest = Span::new(&delete.key, &delete.range_end);
+        let (count, mut prev_kvs) = (self.index.count(&rest), Vec::new());
+        self.reserve(count);
+        for _ in 0..count.div_ceil(DELETION_STEP_KEYS) {
+            let step = first_live_keys(self.index, &rest);
+            rest = rest.after(&step.last().expect("the keys were counted").0);
+            for (key, seen) in step {
+                prev_kvs.extend(delete.prev_kv.then(|| self.value(seen.revision)));
+                self.delete(key, &seen);
             }
-            outcome.deleted += 1;
-            let revision = self.next_revision();
-            let prev = self.before_this_write(&key, &seen);
-            self.leases.attach(&key, lease_of(Some(&seen)), 0);
-            self.index.delete(&key, revision);
-            // The event of a deletion contains only the key and the revision.
-            let kv = Arc::new(KeyValue {
-                key: key.clone(),
-                mod_revision: revision.main,
-                ..KeyValue::default()
-            });
-            self.record(EventKind::Delete, Row::Tombstone { key }, kv, prev);
         }
-        outcome
+        DeleteRangeOutcome { deleted: i64::try_from(count).expect("a count fits"), prev_kvs }
+    }
+
+    /// Deletes live keys.
+    pub(crate) fn delete_keys(&mut self, keys: impl ExactSizeIterator<Item = Bytes>) {
+        self.reserve(keys.len());
+        for key in keys {
+            let seen = self.index.latest(&key).expect("the key is alive");
+            self.delete(key, &seen);
+        }
+    }
+
+    /// The allocator would keep the buffers that a list outgrows for a while.
+    fn reserve(&mut self, rows: usize) {
+        self.effects.changes.reserve(rows + META_CHANGES);
+        self.effects.events.reserve(rows);
+    }
+
+    fn delete(&mut self, key: Bytes, seen: &Seen) {
+        let revision = self.next_revision();
+        let prev = self.before_this_write(&key, seen);
+        self.leases.attach(&key, lease_of(Some(seen)), 0);
+        self.index.delete(&key, revision);
+        // The event of a deletion contains only the key and the revision.
+        let kv = KeyValue { key: key.clone(), mod_revision: revision.main, ..KeyValue::default() };
+        self.record(EventKind::Delete, Row::Tombstone { key }, Arc::new(kv), prev);
     }
 
     /// Executes a read inside a transaction. It sees the earlier writes of the transaction, unless it asks for an older
@@ -178,11 +197,15 @@ pub(crate) fn stored_value(rows: &dyn Rows, revision: Revision) -> Arc<KeyValue>
     }
 }
 
-fn live_keys(index: &Index, span: &Span) -> Vec<(Bytes, Seen)> {
-    let mut live = Vec::with_capacity(index.count(span));
+fn first_live_keys(index: &Index, span: &Span) -> Vec<(Bytes, Seen)> {
+    let mut live = Vec::new();
     let _ = index.walk(span, Keys::Live, Direction::Ascending, &mut |key, history| {
         live.extend(history.latest().map(|seen| (Bytes::copy_from_slice(key), seen)));
-        ControlFlow::Continue(())
+        if live.len() < DELETION_STEP_KEYS {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
+        }
     });
     live
 }

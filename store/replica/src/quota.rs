@@ -1,6 +1,7 @@
 //! Enforces the database quota, and raises and clears the NOSPACE alarm.
 //!
-//! The alarm also protects the memory, because the index of all keys stays there.
+//! The alarm also protects the memory, because the index of all keys stays there, and because nobody can refuse the end
+//! of a lease, which deletes all its keys at once.
 
 use std::time::Duration;
 
@@ -13,11 +14,33 @@ use crate::{Replica, Unavailable};
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The shortest time between two checks of a growing database.
 const GROWTH_PAUSE: Duration = Duration::from_millis(200);
-/// The same once the index takes an eighth of the memory limit, because long keys can grow it very fast.
+/// The same once the keys take an eighth of the memory limit, because long keys can grow the index very fast.
 const LARGE_INDEX_PAUSE: Duration = Duration::from_millis(20);
-/// The alarm is raised when the free memory is less than the index's size divided by this number.
-const RAISING_PARTS: u64 = 3;
-const CLEARING_PARTS: u64 = 2;
+
+/// The memory that the stored keys take.
+#[derive(Debug, Clone, Copy)]
+struct KeyMemory {
+    index_bytes: u64,
+    /// What the end of the largest lease will take.
+    revocation_bytes: u64,
+}
+
+impl KeyMemory {
+    fn total(self) -> u64 {
+        self.index_bytes + self.revocation_bytes
+    }
+
+    /// The free memory below which the alarm is raised.
+    fn reserve(self) -> u64 {
+        (self.index_bytes / 3).max(self.revocation_bytes)
+    }
+
+    /// False if the keys take at most a third of the `limit`, because something else has then caused the shortage.
+    fn leaves_less_than<R: Runtime>(self, bytes: u64, limit: Option<u64>) -> bool {
+        limit.is_some_and(|limit| self.total() > limit / 3)
+            && R::free_memory().is_some_and(|free| free < bytes)
+    }
+}
 
 impl<R: Runtime> Replica<R> {
     /// The unused part of this member's quota.
@@ -45,15 +68,12 @@ impl<R: Runtime> Replica<R> {
         }
     }
 
-    fn index_bytes(&self) -> u64 {
-        self.inner.state.with_machine(Machine::memory_bytes) as u64
-    }
-
-    /// False if the index takes at most a third of the `limit`, because something else has then caused the shortage.
-    fn lacks_memory(&self, limit: Option<u64>, parts: u64) -> bool {
-        let index = self.index_bytes();
-        limit.is_some_and(|limit| index > limit / 3)
-            && R::free_memory().is_some_and(|free| free < index / parts)
+    /// Also keeps the memory for the end of a lease from the clients.
+    fn measure_keys(&self) -> KeyMemory {
+        let measure = |it: &Machine| (it.memory_bytes(), it.leases().revocation_bytes());
+        let (index_bytes, revocation_bytes) = self.inner.state.with_machine(measure);
+        self.budget().set_aside(revocation_bytes);
+        KeyMemory { index_bytes: index_bytes as u64, revocation_bytes: revocation_bytes as u64 }
     }
 
     /// Raises the alarm when the applied writes have filled this member's quota or memory. Runs until the member stops.
@@ -63,7 +83,8 @@ impl<R: Runtime> Replica<R> {
             state.space().grown().await;
             let limit = R::memory_limit();
             let is_due = || {
-                (self.free_bytes() == 0 || self.lacks_memory(limit, RAISING_PARTS))
+                let keys = self.measure_keys();
+                (self.free_bytes() == 0 || keys.leaves_less_than::<R>(keys.reserve(), limit))
                     && self.alarms().iter().all(|it| it.kind != AlarmKind::NoSpace)
             };
             // A member that lags must not raise the alarm for space that the others have freed.
@@ -71,8 +92,10 @@ impl<R: Runtime> Replica<R> {
                 let compacted = state.with_machine(|machine| machine.compact_revision());
                 if state.compacted(compacted).await.is_ok() && is_due() {
                     if self.free_bytes() > 0 {
+                        let keys = self.measure_keys();
                         tracing::error!(
-                            "index-bytes" = self.index_bytes(),
+                            "index-bytes" = keys.index_bytes,
+                            "largest-lease-bytes" = keys.revocation_bytes,
                             "limit-bytes" = limit,
                             "the keys fill the memory, so writes stop with NOSPACE; \
                              delete keys and compact, or add memory"
@@ -81,7 +104,7 @@ impl<R: Runtime> Replica<R> {
                     self.raise_no_space_alarm().await;
                 }
             }
-            let is_large = limit.is_some_and(|limit| self.index_bytes() > limit / 8);
+            let is_large = limit.is_some_and(|limit| self.measure_keys().total() > limit / 8);
             R::sleep(if is_large { LARGE_INDEX_PAUSE } else { GROWTH_PAUSE }).await;
         }
     }
@@ -92,12 +115,12 @@ impl<R: Runtime> Replica<R> {
         loop {
             R::sleep(CHECK_INTERVAL).await;
             let quota = u64::try_from(self.config().quota()).unwrap_or(u64::MAX);
-            let used = self.inner.state.storage().used_bytes();
+            let (used, keys) = (self.inner.state.storage().used_bytes(), self.measure_keys());
             let may_clear = self.config().auto_disarm_no_space && used <= quota / 10 * 9;
             if !may_clear
                 || !self.alarms().contains(&alarm)
                 || self.inner.state.space().is_frozen(alarm.member)
-                || self.lacks_memory(R::memory_limit(), CLEARING_PARTS)
+                || keys.leaves_less_than::<R>(keys.reserve() / 2 * 3, R::memory_limit())
             {
                 continue;
             }

@@ -1,9 +1,6 @@
 //! Applies lease commands.
 
-use bytes::Bytes;
-
 use super::{Lease, LeaseCheckpoint, LeaseCommand, LeaseGrant, LeaseOutcome, encode_lease};
-use crate::command::DeleteRange;
 use crate::machine::Machine;
 use crate::outcome::{Applied, Change, MetaKey, Outcome, Rejection};
 use crate::row::Rows;
@@ -35,16 +32,12 @@ impl Machine {
     /// Deletes all keys of the lease in key order and in one revision. Revoking a lease without keys creates no
     /// revision.
     fn revoke_lease(&mut self, id: i64, rows: &dyn Rows) -> Applied {
-        let Some(lease) = self.leases().get(id) else {
+        let Some(keys) = self.leases_mut().remove(id) else {
             return self.rejected(Rejection::LeaseNotFound);
         };
-        let keys: Vec<Bytes> = lease.keys().cloned().collect();
         let mut write = self.write(rows);
-        for key in keys {
-            write.delete_range(&DeleteRange { key, ..DeleteRange::default() });
-        }
+        write.delete_keys(keys.into_iter());
         let mut effects = write.into_effects();
-        self.leases_mut().remove(id);
         self.digest_mut().lease_revoked(id);
         effects.others.push(Change::RemoveMeta { key: MetaKey::Lease(id) });
         self.written(Outcome::Lease(LeaseOutcome::Revoked { id }), effects)

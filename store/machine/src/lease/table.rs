@@ -4,9 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
+use crate::write::DELETION_BYTES;
+
 /// The approximate memory of a lease with its deadline, and of an attached key besides its bytes.
 const LEASE_BYTES: usize = 200;
 const ATTACHED_BYTES: usize = 64;
+/// The end of a lease with fewer keys needs no notable memory.
+const LARGE_KEYS: usize = 1024;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Lease {
@@ -40,6 +44,8 @@ pub struct LeaseTable {
     leases: BTreeMap<i64, Lease>,
     /// The memory of all attached keys.
     attached_bytes: usize,
+    /// The leases with at least `LARGE_KEYS` keys.
+    large: BTreeSet<i64>,
 }
 
 impl LeaseTable {
@@ -67,6 +73,12 @@ impl LeaseTable {
         self.leases.len() * LEASE_BYTES + self.attached_bytes
     }
 
+    /// The memory that the end of the largest lease would take.
+    #[must_use]
+    pub fn revocation_bytes(&self) -> usize {
+        self.large.iter().map(|id| self.leases[id].keys.len()).max().unwrap_or(0) * DELETION_BYTES
+    }
+
     pub(crate) fn get_mut(&mut self, id: i64) -> Option<&mut Lease> {
         self.leases.get_mut(&id)
     }
@@ -76,11 +88,12 @@ impl LeaseTable {
         assert!(replaced.is_none(), "lease {id} was granted twice");
     }
 
-    /// Removes a lease. The caller must have detached all its keys.
-    pub(crate) fn remove(&mut self, id: i64) {
-        let removed = self.leases.remove(&id);
-        let keys = removed.map(|lease| lease.keys.len());
-        assert_eq!(keys, Some(0), "lease {id} is unknown or has keys left");
+    /// Removes a lease, and returns its keys, which the caller must delete.
+    pub(crate) fn remove(&mut self, id: i64) -> Option<BTreeSet<Bytes>> {
+        let keys = self.leases.remove(&id)?.keys;
+        self.attached_bytes -= keys.iter().map(|key| ATTACHED_BYTES + key.len()).sum::<usize>();
+        self.large.remove(&id);
+        Some(keys)
     }
 
     /// Moves `key` from the lease `before` to `lease`, which must exist. 0 means no lease.
@@ -88,8 +101,13 @@ impl LeaseTable {
         if before == lease {
             return;
         }
-        if self.leases.get_mut(&before).is_some_and(|before| before.keys.remove(key)) {
+        if let Some(Lease { keys, .. }) = self.leases.get_mut(&before)
+            && keys.remove(key)
+        {
             self.attached_bytes -= ATTACHED_BYTES + key.len();
+            if keys.len() < LARGE_KEYS {
+                self.large.remove(&before);
+            }
         }
         assert!(lease == 0 || self.add_key(lease, key), "the lease was looked up before");
     }
@@ -101,6 +119,9 @@ impl LeaseTable {
         // Copies the key, because a slice would keep the whole request buffer in memory.
         if lease.keys.insert(Bytes::copy_from_slice(key)) {
             self.attached_bytes += ATTACHED_BYTES + key.len();
+            if lease.keys.len() == LARGE_KEYS {
+                self.large.insert(id);
+            }
         }
         true
     }
