@@ -64,6 +64,22 @@ impl Account {
         self.admit_as(Kind::Unread, bytes)
     }
 
+    /// Fails if the requests that wait on a stream must be dropped.
+    pub fn keep_unread(&self) -> Result<(), Exhausted> {
+        const KINDS: &[Kind] = &[Kind::Unread];
+        let modest_bytes = GUARANTEED_BYTES + 2 * self.stream_window_bytes() as usize;
+        self.require(|it| {
+            it.is_below(KINDS, Need::Vital)
+                || it.held(KINDS) <= modest_bytes && !it.is_flooded(KINDS)
+        })
+    }
+
+    /// Charges for a result that cannot be produced again. It may exceed the budget, unless results already fill it.
+    pub fn admit_final_result(&self, bytes: usize) -> Result<Charge, Exhausted> {
+        self.require(|it| !it.is_flooded(&[Kind::Results]))?;
+        Ok(self.charge(Kind::Results, bytes))
+    }
+
     fn admit_as(&self, kind: Kind, bytes: usize) -> Result<Charge, Exhausted> {
         self.require(|it| it.has_room(&[kind], Need::Vital))?;
         Ok(self.charge(kind, bytes))

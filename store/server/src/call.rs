@@ -9,6 +9,7 @@ use bytes::Bytes;
 use detcd_budget::{Account, Charge, Exhausted};
 use detcd_raft::observer::{EndCall, Observer};
 use detcd_runtime::Runtime;
+use detcd_transport::read_ahead;
 use http_body::Frame;
 use http_body_util::BodyExt;
 use openraft_rt::{AsyncRuntime, Instant};
@@ -29,6 +30,9 @@ const URGENT: [&str; 3] = [
     "/etcdserverpb.Maintenance/Status",
     "/grpc.health.v1.Health/Check",
 ];
+/// These calls can have any number of requests.
+const CLIENT_STREAMS: [&str; 2] =
+    ["/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive"];
 
 /// A gRPC call in progress. Dropping this value records the call as completed in the metrics.
 pub(super) struct Call<R: Runtime> {
@@ -106,7 +110,11 @@ impl<R: Runtime> Call<R> {
             }
             frame
         };
-        request.map(|body| Body::new(body.map_frame(count)))
+        let is_stream = CLIENT_STREAMS.contains(&request.uri().path());
+        request.map(|body| {
+            let body = if is_stream { read_ahead::<R>(body, &self.account) } else { body };
+            Body::new(body.map_frame(count))
+        })
     }
 
     /// Wraps the response to count its messages and to record its final status.

@@ -21,6 +21,7 @@ mod methods;
 mod paced;
 mod pings;
 mod preface_timeout;
+mod read_ahead;
 mod reply;
 mod reply_stream;
 mod server;
@@ -32,7 +33,7 @@ mod write_timeout;
 pub use self::call::{is_call, refuse};
 pub use self::client::{
     Channel, ChannelError, KeepAlive, RequestError, ResponseBody, connect, connect_over,
-    connect_with_window,
+    connect_over_with_window, connect_with_window,
 };
 pub use self::connection::AfterUpgrade;
 pub use self::connection::{CertificateUser, Secured};
@@ -40,6 +41,7 @@ pub use self::deadline::{TIMEOUT, timeout, within_deadline};
 pub use self::executor::{Executor, Timer};
 pub use self::handler::Handler;
 pub use self::methods::{MessageLimits, Methods};
+pub use self::read_ahead::read_ahead;
 pub use self::reply::{Reply, SeveralParts, exceeds_budget, lacks_memory};
 pub use self::server::{Server, ServerOptions};
 pub use self::verbatim::Verbatim;

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use detcd_api::Error;
 use detcd_budget::Account;
 use detcd_runtime::Runtime;
-use detcd_transport::is_call;
+use detcd_transport::{is_call, read_ahead};
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use hyper::body::Incoming;
@@ -74,6 +74,10 @@ impl<R: Runtime> Call<R> {
         let mut counted = self.router.meter.call(self.method);
         let answer = async {
             let (admitted, payer) = (memory::admit_call(&account, self.method)?, account.clone());
+            let request = match self.method.descriptor.is_client_streaming() {
+                true => request.map(|body| read_ahead::<R>(body, &account)),
+                false => request,
+            };
             let requests = Reader::of_request(request, self.router.request_bytes_max)?
                 .messages(move |bytes| memory::receive(payer.clone(), bytes));
             Ok((admitted, self.router.answer(self.method, caller, &account, requests).await?))

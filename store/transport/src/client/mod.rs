@@ -163,7 +163,7 @@ pub async fn connect_with_window<R: Runtime>(
         .connect(address)
         .await
         .map_err(|source| ChannelError::Connect { address: address.to_owned(), source })?;
-    begin::<R>(stream, address, keep_alive, stream_window_bytes).await
+    connect_over_with_window::<R>(stream, address, keep_alive, stream_window_bytes).await
 }
 
 /// Opens a channel on an existing stream. `address` appears only in errors.
@@ -172,10 +172,11 @@ pub async fn connect_over<R: Runtime>(
     address: &str,
     keep_alive: KeepAlive,
 ) -> Result<Channel, ChannelError> {
-    begin::<R>(stream, address, keep_alive, STREAM_WINDOW_BYTES).await
+    connect_over_with_window::<R>(stream, address, keep_alive, STREAM_WINDOW_BYTES).await
 }
 
-async fn begin<R: Runtime>(
+/// Like [`connect_over`], with a flow-control window for each response.
+pub async fn connect_over_with_window<R: Runtime>(
     stream: Connection,
     address: &str,
     keep_alive: KeepAlive,
