@@ -16,11 +16,11 @@ use super::client_limits::{ClientLimits, Growth};
 use super::{demand, error_mapping, identity};
 
 /// A smaller deletion is never refused, so that an operator can always free memory.
-const SMALL_DELETION_BYTES: u64 = 4 << 20;
+const SMALL_DELETION_BYTES: usize = 4 << 20;
 /// The charge of every call covers values of this size.
 const SMALL_VALUE_BYTES: usize = 4 << 10;
 /// How often a large deletion looks for free memory.
-const RECHECK: Duration = Duration::from_millis(100);
+const RECHECK: Duration = Duration::from_millis(250);
 
 pub(super) struct Caller {
     pub(super) by: Requester,
@@ -123,31 +123,51 @@ impl<R: Runtime> Admission<R> {
         charging.await.map_err(|error| caller.read_error(error.into()))
     }
 
+    /// If the deletions of `txn` would take more than the free memory, returns both sizes.
+    ///
     /// A deletion may use all free memory, not only the budget, because a member applies and commits one at a time.
     /// One that exhausted the memory would do so again after each restart.
+    fn excess_of_deletions(&self, txn: &Txn) -> Option<(usize, usize)> {
+        let bytes = self.replica.state().with_machine(|it| demand::deletion_bytes(txn, it));
+        let free = (bytes > SMALL_DELETION_BYTES).then(R::free_memory)??;
+        let free = usize::try_from(free).ok()?.max(SMALL_DELETION_BYTES);
+        (bytes > free).then_some((bytes, free))
+    }
+
+    /// If the memory does not suffice for some branches of `command`, returns a command that is rejected in their
+    /// place, and the memory that they need.
+    pub(super) fn without_large_deletions(&self, command: &Command) -> Option<(Command, usize)> {
+        let Command::Txn(txn) = command else { return None };
+        let (bytes, free) = demand::is_large_txn(txn).then(|| self.excess_of_deletions(txn))??;
+        let mut txn = txn.clone();
+        self.replica.state().with_machine(|it| demand::block_large_deletions(&mut txn, free, it));
+        Some((Command::Txn(txn), bytes))
+    }
+
     async fn room_for_deletions(&self, caller: &Caller, request: &Txn) -> Result<(), Status> {
-        let (state, begin) = (self.replica.state(), R::Instant::now());
-        let excess = |txn: &Txn| {
-            let bytes = state.with_machine(|it| demand::deletion_bytes(txn, it)) as u64;
-            let fits =
-                bytes <= SMALL_DELETION_BYTES || R::free_memory().is_none_or(|free| bytes <= free);
-            (!fits).then_some(bytes)
-        };
-        while excess(request).is_some() {
-            self.replica.read_barrier().await.map_err(error_mapping::unavailable)?;
-            let chosen = state.chosen_operations(request, &caller.account).await;
-            let success = chosen.map_err(|error| caller.read_error(error.into()))?;
-            let Some(bytes) = excess(&Txn { success, ..Txn::default() }) else { break };
-            caller.account.report(Reason::Memory);
-            if begin.elapsed() >= self.replica.config().request_timeout() {
-                return Err(Status::resource_exhausted(format!(
-                    "etcdserver: the deletion needs {} MiB of free memory; \
-                     delete fewer keys at a time, or add memory",
-                    bytes >> 20
-                )));
-            }
-            R::sleep(RECHECK).await;
+        let begin = R::Instant::now();
+        while let Some((bytes, _)) = self.excess_of_deletions(request) {
+            self.delay_deletion(caller, bytes, begin).await?;
         }
+        Ok(())
+    }
+
+    /// Pauses a deletion that has lacked `bytes` since `begin`. Fails after the request timeout.
+    pub(super) async fn delay_deletion(
+        &self,
+        caller: &Caller,
+        bytes: usize,
+        begin: R::Instant,
+    ) -> Result<(), Status> {
+        caller.account.report(Reason::Memory);
+        if begin.elapsed() >= self.replica.config().request_timeout() {
+            return Err(Status::resource_exhausted(format!(
+                "etcdserver: the deletion needs {} MiB of free memory; \
+                 delete fewer keys at a time, or add memory",
+                bytes >> 20
+            )));
+        }
+        R::sleep(RECHECK).await;
         Ok(())
     }
 }

@@ -1,11 +1,12 @@
 //! Estimates from a request how much memory it needs.
 
-use detcd_machine::{Command, DeleteRange, Machine, Range, RangeReader, SortTarget, Txn, TxnOp};
+use bytes::Bytes;
+use detcd_machine::{
+    Command, DELETION_BYTES, DeleteRange, Machine, Range, RangeReader, SortTarget, Txn, TxnOp,
+};
 
 /// A request may return this many single keys directly.
 const FEW_VALUES: usize = 4;
-/// The memory of a deleted key until its commit: its event, its change and its tombstone, besides the key itself.
-const DELETION_BYTES: usize = 600;
 /// The length of deleted keys is estimated from the first ones.
 const SAMPLED_KEYS: usize = 100;
 
@@ -50,6 +51,10 @@ fn values(txn: &Txn) -> usize {
 
 /// The memory that the deletions of the larger branch would take now. Overlapping deletions count twice.
 pub(super) fn deletion_bytes(txn: &Txn, machine: &Machine) -> usize {
+    branch_deletion_bytes(&txn.success, machine).max(branch_deletion_bytes(&txn.failure, machine))
+}
+
+fn branch_deletion_bytes(branch: &[TxnOp], machine: &Machine) -> usize {
     let of_operation = |op: &TxnOp| match op {
         TxnOp::DeleteRange(delete) => {
             let keys = machine.count_keys(&delete.key, &delete.range_end);
@@ -58,8 +63,32 @@ pub(super) fn deletion_bytes(txn: &Txn, machine: &Machine) -> usize {
         TxnOp::Txn(nested) => deletion_bytes(nested, machine),
         TxnOp::Range(_) | TxnOp::Put(_) => 0,
     };
-    let of_branch = |branch: &[TxnOp]| branch.iter().map(of_operation).sum::<usize>();
-    of_branch(&txn.success).max(of_branch(&txn.failure))
+    branch.iter().map(of_operation).sum()
+}
+
+/// Replaces each branch whose deletions would take more than `bytes_max` with a read at a future revision. If the
+/// comparisons choose such a branch, the transaction is rejected, and changes nothing.
+pub(super) fn block_large_deletions(txn: &mut Txn, bytes_max: usize, machine: &Machine) {
+    for branch in [&mut txn.success, &mut txn.failure] {
+        for op in branch.iter_mut() {
+            if let TxnOp::Txn(nested) = op {
+                block_large_deletions(nested, bytes_max, machine);
+            }
+        }
+        if branch_deletion_bytes(branch, machine) > bytes_max {
+            let key = deleted_key(branch).expect("the branch deletes keys").clone();
+            *branch = vec![TxnOp::Range(Range { key, revision: i64::MAX, ..Range::default() })];
+        }
+    }
+}
+
+/// A key for which the client probably has the permission.
+fn deleted_key(branch: &[TxnOp]) -> Option<&Bytes> {
+    branch.iter().find_map(|op| match op {
+        TxnOp::DeleteRange(delete) => Some(&delete.key),
+        TxnOp::Txn(nested) => deleted_key(&nested.success).or(deleted_key(&nested.failure)),
+        TxnOp::Range(_) | TxnOp::Put(_) => None,
+    })
 }
 
 fn mean_key_bytes(delete: &DeleteRange, machine: &Machine) -> usize {

@@ -14,7 +14,9 @@ use detcd_api::etcdserverpb::{
 };
 use detcd_budget::Charge;
 use detcd_convert as convert;
-use detcd_machine::{Command, DeleteRange, Machine, Outcome, Requester, Txn, TxnOp, TxnOutcome};
+use detcd_machine::{
+    Command, DeleteRange, Machine, Outcome, Rejection, Requester, Txn, TxnOp, TxnOutcome,
+};
 use detcd_replica::{Answer, Replica};
 use detcd_runtime::Runtime;
 use detcd_state::Delivery;
@@ -69,15 +71,34 @@ impl<R: Runtime> KvService<R> {
     async fn write(
         &self,
         caller: &Caller,
-        (bytes, cost): (usize, u64),
+        sizes: (usize, u64),
         command: Command,
     ) -> Result<(i64, Outcome), Status> {
+        let mut begin = None;
+        // Only the log decides which branch runs. A branch that does not run needs no memory.
+        while let Some((reduced, bytes)) = self.admission.without_large_deletions(&command) {
+            let answer = Box::pin(self.submit(caller, sizes, reduced)).await?;
+            if !matches!(answer.outcome, Err(Rejection::FutureRevision | Rejection::Auth(_))) {
+                return Ok(accepted(answer)?);
+            }
+            let begin = *begin.get_or_insert_with(R::Instant::now);
+            Box::pin(self.admission.delay_deletion(caller, bytes, begin)).await?;
+        }
+        Ok(accepted(self.submit(caller, sizes, command).await?)?)
+    }
+
+    async fn submit(
+        &self,
+        caller: &Caller,
+        (bytes, cost): (usize, u64),
+        command: Command,
+    ) -> Result<Answer, Status> {
         let admitted = self.admission.write(caller, &command, bytes).await?;
         // A write that a limit refuses must not raise the alarm.
         self.room(cost).await?;
         let (replica, by) = (self.replica.clone(), caller.by.clone());
         let answer = self.abandoned.propose(replica, admitted, by, command).await;
-        Ok(accepted(answer.map_err(error_mapping::proposal)?)?)
+        answer.map_err(error_mapping::proposal)
     }
 }
 

@@ -47,7 +47,7 @@ impl<R: Runtime> State<R> {
 
     /// The operations of the branches that `txn` would take on this member now, in any order. Writes that this member
     /// has not applied yet can still change the choice.
-    pub async fn chosen_operations(
+    async fn chosen_operations(
         &self,
         txn: &Txn,
         account: &Account,
