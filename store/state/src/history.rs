@@ -206,8 +206,8 @@ impl<R: Runtime> State<R> {
         end: Revision,
         bytes_max: usize,
     ) -> Result<Scanned, HistoryError> {
-        let chunk_rows = self.sizes().chunk_rows;
-        let rows_max = if bytes_max == usize::MAX { usize::MAX } else { chunk_rows };
+        let is_unsplit = bytes_max == usize::MAX || end.main - 1 == from;
+        let rows_max = if is_unsplit { usize::MAX } else { self.sizes().chunk_rows };
         let from = Revision { main: from, sub: 0 };
         let list = self.storage().scan(from, end, rows_max, bytes_max).await.map_err(stopped)?;
         // The scan does not report whether it hit a limit, so check whether more rows follow.

@@ -1,6 +1,9 @@
 //! Reads the history for a stream, within the memory and the turns of its client.
 
-use detcd_budget::{Account, Charge};
+use std::time::Duration;
+
+use detcd_budget::{Account, Charge, Reason};
+use detcd_runtime::Runtime;
 
 use super::catch_up::Reading;
 use super::history::{Batch, HistoryError};
@@ -9,13 +12,32 @@ use super::queue::memory_of;
 
 /// The number of revisions whose previous values are measured together.
 const MEASURED_REVISIONS: usize = 8;
+/// A stored row is in memory about this many times until its event is sent.
+const ROW_COPIES: u64 = 3;
+/// A revision up to this size never waits for free memory.
+const SMALL_REVISION_BYTES: u64 = 2 << 20;
+/// The pause after a revision that exceeds the free memory. The stream's other lagging watchers then take their turns.
+const RECHECK: Duration = Duration::from_millis(100);
 
-pub(super) async fn read(
+pub(super) enum Read {
+    Batch(Batch, Charge),
+    /// The first revision has more than this many bytes, and no more fit into the memory.
+    Exceeds(usize),
+}
+
+/// `exceeded` is the result of an earlier read from the same revision.
+pub(super) async fn read<R: Runtime>(
     hub: Hub,
     account: Account,
     Reading { from, to, .. }: Reading,
+    exceeded: Option<usize>,
     wants_previous: bool,
-) -> Result<(Batch, Charge), HistoryError> {
+) -> Result<Read, HistoryError> {
+    if let Some(bytes) = exceeded.filter(|bytes| revision_bytes_max::<R>() <= bytes + bytes / 8) {
+        account.report(Reason::Memory);
+        R::sleep(RECHECK).await;
+        return Ok(Read::Exceeds(bytes));
+    }
     let limits = hub.limits();
     let (history, revisions, bytes) =
         (hub.history(), limits.batch_revisions_max, limits.batch_bytes_max);
@@ -24,8 +46,16 @@ pub(super) async fn read(
         Some(batch) => (batch, turn),
         None => {
             drop(turn);
-            let turn = account.sole_stream_turn(bytes).await;
-            (history.events(from, from, revisions, usize::MAX).await?, turn)
+            let (turn, bytes) = (account.sole_stream_turn(bytes).await, revision_bytes_max::<R>());
+            let Some(batch) = history.bounded_events(from, from, revisions, bytes).await? else {
+                tracing::warn!(
+                    revision = from,
+                    client = account.name(),
+                    "a watch waits, because one revision exceeds the free memory; add memory"
+                );
+                return Ok(Read::Exceeds(bytes));
+            };
+            (batch, turn)
         }
     };
     if wants_previous {
@@ -33,7 +63,13 @@ pub(super) async fn read(
     }
     let events = batch.revisions.iter().flat_map(|(_, events)| events);
     let charge = account.events(events.map(|event| memory_of(&event.kv)).sum());
-    Ok((batch, charge))
+    Ok(Read::Batch(batch, charge))
+}
+
+/// A revision cannot be split, so it may exceed the budget, but not the memory.
+fn revision_bytes_max<R: Runtime>() -> usize {
+    let bytes = R::free_memory().map(|free| (free / ROW_COPIES).max(SMALL_REVISION_BYTES));
+    bytes.and_then(|it| it.try_into().ok()).unwrap_or(usize::MAX)
 }
 
 /// Shortens a batch whose events bring large previous values, because many clients accept only responses of 4 MiB. The

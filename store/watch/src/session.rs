@@ -2,6 +2,7 @@
 //!
 //! One task serves a stream. The subscription makes all decisions, and this module does all the waiting.
 
+use std::collections::BTreeMap;
 use std::future::pending;
 use std::pin::pin;
 
@@ -20,7 +21,7 @@ use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 
 use super::catch_up::Reading;
-use super::history::{Batch, HistoryError};
+use super::history::HistoryError;
 use super::history_read;
 use super::hub::Permit;
 use super::postponed::Postponed;
@@ -49,6 +50,8 @@ pub(super) struct Session<R> {
     watchers: Charge,
     /// The memory of the batch that the subscription keeps.
     kept: Charge,
+    /// The revisions that wait for free memory, each with a size that it exceeds.
+    oversized: BTreeMap<i64, usize>,
     /// Whether any watcher has asked for previous values.
     wants_previous: bool,
     /// Runs while watchers are suspended. Yields the number of the last change of permissions before it began.
@@ -61,7 +64,7 @@ pub(super) struct Session<R> {
 type Responses = mpsc::Sender<Sent>;
 
 /// A completed read of the history.
-type Read = (Reading, Result<(Batch, Charge), HistoryError>);
+type Read = (Reading, Result<history_read::Read, HistoryError>);
 
 impl<R: Runtime> Session<R> {
     pub(super) fn new(service: WatchService<R>, account: Account, metadata: MetadataMap) -> Self {
@@ -73,6 +76,7 @@ impl<R: Runtime> Session<R> {
             subscription,
             watchers: account.watchers(),
             kept: Charge::default(),
+            oversized: BTreeMap::new(),
             wants_previous: false,
             grace_period: None,
             refusal: None,
@@ -245,14 +249,24 @@ impl<R: Runtime> Session<R> {
 
     fn read(&self, reading: Reading) -> BoxFuture<'static, Read> {
         let (hub, account) = (self.service.hub.clone(), self.account.clone());
-        let read =
-            in_own_task::<R, _>(history_read::read(hub, account, reading, self.wants_previous));
+        let exceeded = self.oversized.get(&reading.from).copied();
+        let read = in_own_task::<R, _>(history_read::read::<R>(
+            hub,
+            account,
+            reading,
+            exceeded,
+            self.wants_previous,
+        ));
         Box::pin(async move { (reading, read.await.unwrap_or(Err(HistoryError::Stopped))) })
     }
 
     fn feed(&mut self, (reading, read): Read) -> Result<(), Status> {
+        self.oversized.remove(&reading.from);
         match read {
-            Ok((batch, charge)) => {
+            Ok(history_read::Read::Exceeds(bytes)) => {
+                self.oversized.insert(reading.from, bytes);
+            }
+            Ok(history_read::Read::Batch(batch, charge)) => {
                 self.subscription.feed(reading, batch);
                 self.kept = charge;
             }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use detcd_api::etcdserverpb::*;
 use detcd_api::{Client, Error};
 use detcd_node::grpc::Channel;
+use futures_util::{FutureExt, stream};
 use openraft_rt::AsyncRuntime;
 use sim::{ClientHost, Cluster, SimRuntime};
 use tonic::{Code, Status};
@@ -34,16 +35,31 @@ async fn delete_before(client: &Client<Channel>, batch: usize) -> Result<i64, St
     Ok(client.kv().delete_range(request).await?.into_inner().header.unwrap().revision)
 }
 
-async fn fill_and_free(cluster: Cluster, host: ClientHost) {
-    let (client, kind) = (connect(&host).await, (pick(&[3, 100, 2_000]), pick(&[0, 7])));
-    client.lease().lease_grant(LeaseGrantRequest { id: 7, ttl: 9_000 }).await.unwrap();
+/// Writes until NOSPACE, and returns the number of batches.
+async fn fill(cluster: &Cluster, client: &Client<Channel>, kind: (usize, i64)) -> usize {
     let mut batches = 0;
-    while let Ok(()) = write(&client, batches, kind).await.inspect_err(|refusal| {
+    while let Ok(()) = write(client, batches, kind).await.inspect_err(|refusal| {
         assert_eq!(Error::from_status(refusal), Some(Error::NoSpace));
     }) {
         batches += 1;
         assert!(cluster.host(1).take_usage().unwrap().peak_bytes < LIMIT_BYTES, "{kind:?}");
     }
+    batches
+}
+
+async fn count(client: &Client<Channel>) -> usize {
+    let request = RangeRequest { count_only: true, ..RangeRequest::all() };
+    client.kv().range(request).await.unwrap().into_inner().count as usize
+}
+
+fn watch_all(start_revision: i64) -> WatchRequest {
+    let RangeRequest { key, range_end, .. } = RangeRequest::all();
+    WatchCreateRequest { key, range_end, start_revision, ..Default::default() }.into()
+}
+
+async fn fill_and_free(cluster: Cluster, host: ClientHost) {
+    let (client, kind) = (connect(&host).await, (pick(&[3, 100, 2_000]), 0));
+    let batches = fill(&cluster, &client, kind).await;
     let used = cluster.host(1).take_usage().unwrap().live_bytes;
     assert!(used > LIMIT_BYTES / 5 * 3, "{kind:?} is refused at {used} bytes");
     for end in (0..batches / 2).step_by(1 + batches / 50) {
@@ -70,24 +86,87 @@ fn a_deletion_beyond_the_free_memory_changes_nothing_and_works_in_parts() {
         for batch in 0..batches {
             write(&client, batch, (3, 0)).await.unwrap();
         }
-        let count = async || {
-            let request = RangeRequest { count_only: true, ..RangeRequest::all() };
-            client.kv().range(request).await.unwrap().into_inner().count as usize
-        };
         let all = DeleteRangeRequest { key: "0".into(), range_end: "1".into(), prev_kv: false };
-        let compare = vec![Compare::created_at("absent", 1)];
-        let untaken = TxnRequest { compare, success: vec![all.into()], failure: Vec::new() };
-        assert!(!client.kv().txn(untaken).await.unwrap().into_inner().succeeded);
+        let compare = vec![Compare::created_at("switch", 0)];
+        let nested = TxnRequest { compare, success: Vec::new(), failure: vec![all.into()] };
+        let txn = TxnRequest { success: vec![nested.into()], ..Default::default() };
+        client.kv().txn(txn.clone()).await.unwrap();
+        // The put changes the branch after the member has admitted the transaction.
+        let (mut first, mut second) = (client.kv(), client.kv());
+        let (_, flipped) = tokio::join!(first.put(PutRequest::new("switch", "")), second.txn(txn));
+        assert_eq!(flipped.unwrap_err().code(), Code::ResourceExhausted);
+        let switch = DeleteRangeRequest { key: "switch".into(), ..Default::default() };
+        client.kv().delete_range(switch).await.unwrap();
         let refusal = delete_before(&client, batches).await.unwrap_err();
         assert_eq!(
-            (refusal.code(), count().await),
+            (refusal.code(), count(&client).await),
             (Code::ResourceExhausted, batches * BATCH_KEYS)
         );
         for part in 1..=5 {
             delete_before(&client, batches / 5 * part).await.unwrap();
         }
-        assert_eq!(count().await, 0);
+        assert_eq!(count(&client).await, 0);
         assert!(cluster.host(1).take_usage().unwrap().peak_bytes < LIMIT_BYTES);
+    });
+}
+
+#[test]
+fn the_largest_lease_that_a_member_accepts_can_end() {
+    for seed in 0..4 {
+        with_memory(seed, Some(LIMIT_BYTES), |cluster, host| async move {
+            let (client, key_bytes) = (connect(&host).await, pick(&[3, 30, 300]));
+            client.lease().lease_grant(LeaseGrantRequest { id: 7, ttl: 9_000 }).await.unwrap();
+            let keys = fill(&cluster, &client, (key_bytes, 7)).await * BATCH_KEYS;
+            assert!(keys * (1_000 + 4 * key_bytes) > LIMIT_BYTES as usize, "only {keys} keys fit");
+            client.lease().lease_revoke(LeaseRevokeRequest { id: 7 }).await.unwrap();
+            SimRuntime::sleep(Duration::from_secs(6)).await;
+            assert_eq!(count(&client).await, 0);
+            assert!(cluster.host(1).take_usage().unwrap().peak_bytes < LIMIT_BYTES);
+        });
+    }
+}
+
+#[test]
+fn a_watcher_waits_for_the_memory_of_a_large_revision_and_lets_others_pass() {
+    with_memory(1, Some(LIMIT_BYTES), |cluster, host| async move {
+        let (client, member, batches) = (connect(&host).await, cluster.host(1), 400);
+        for batch in 0..batches {
+            write(&client, batch, (3, 0)).await.unwrap();
+        }
+        let revision = delete_before(&client, batches).await.unwrap();
+        SimRuntime::sleep(Duration::from_secs(6)).await;
+        let taken = LIMIT_BYTES - member.take_usage().unwrap().live_bytes - (7 << 20);
+        let neighbour = member.spawn(async move { vec![1_u8; taken as usize] }).await.unwrap();
+        write(&client, batches, (3, 0)).await.unwrap();
+        let requests = stream::iter([revision, revision + 1].map(watch_all));
+        let mut watch = client.watch().watch(requests).await.unwrap().into_inner();
+        for events in [0, 0, BATCH_KEYS] {
+            assert_eq!(watch.message().await.unwrap().unwrap().events.len(), events);
+        }
+        SimRuntime::sleep(Duration::from_secs(10)).await;
+        assert!(member.take_usage().unwrap().peak_bytes < LIMIT_BYTES);
+        drop(neighbour);
+        assert_eq!(watch.message().await.unwrap().unwrap().events.len(), batches * BATCH_KEYS);
+    });
+}
+
+#[test]
+fn requests_on_unread_streams_stay_within_the_limit() {
+    with_memory(1, Some(LIMIT_BYTES), |cluster, host| async move {
+        let (careless, (start, started)) = (connect(&host).await, tokio::sync::watch::channel(()));
+        let mut unread = Vec::new();
+        for _ in 0..800 {
+            let mut started = started.clone();
+            let flood =
+                stream::repeat(WatchRequest::from(WatchCreateRequest::key(vec![b'k'; 2_000])));
+            let flood = async move { started.changed().await.map(|()| flood).unwrap() };
+            unread.push(careless.watch().watch(flood.flatten_stream()).await.unwrap());
+        }
+        start.send(()).unwrap();
+        SimRuntime::sleep(Duration::from_secs(10)).await;
+        write(&connect(&host).await, 0, (3, 0)).await.unwrap();
+        let peak = cluster.host(1).take_usage().unwrap().peak_bytes;
+        assert!(peak < LIMIT_BYTES, "the member takes {peak} bytes");
     });
 }
 
