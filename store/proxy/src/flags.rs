@@ -165,7 +165,7 @@ pub struct GrpcProxy {
     /// Never answer Range or Txn with an older revision than before; turns the cache off
     #[arg(long)]
     pub experimental_serializable_ordering: bool,
-    /// Not supported
+    /// Has no effect
     #[arg(long, default_value = "")]
     pub experimental_leasing_prefix: String,
 }
@@ -222,16 +222,17 @@ impl GrpcProxy {
                 self.metrics_addr.contains("s://") && !serves_tls,
                 "--metrics-addr with TLS needs --cert-file or --auto-tls",
             ),
-            (
-                !self.experimental_leasing_prefix.is_empty(),
-                "--experimental-leasing-prefix is not supported; remove it",
-            ),
         ];
         rules.into_iter().find_map(|(is_broken, problem)| is_broken.then_some(problem))
     }
 
     pub(crate) fn warnings(&self) -> impl Iterator<Item = &'static str> {
         let rules = [
+            (
+                !self.experimental_leasing_prefix.is_empty(),
+                "--experimental-leasing-prefix has no effect: reads go to the cluster, and writes do not revoke the \
+                 cached keys of etcd's proxies or clients with that prefix",
+            ),
             (self.enable_pprof, "--enable-pprof has no effect"),
             (
                 self.experimental_enable_grpc_logging,

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::{MemberListRequest, MemberListResponse, RangeRequest};
+use detcd_budget::Charge;
 use detcd_config::Url;
 use detcd_runtime::Runtime;
 use futures_util::FutureExt as _;
@@ -13,7 +14,6 @@ use tonic::Status;
 use super::caller::Caller;
 use super::codec::encode;
 use super::link::{Failure, Link};
-use super::memory::ResultRoom;
 use super::methods;
 use super::upstream::Upstream;
 use crate::discovery;
@@ -27,7 +27,9 @@ pub(super) async fn probe<R: Runtime>(link: Arc<Link>) -> Result<(), Failure> {
     let caller = Caller::WITH_LEADER;
     let answer = R::timeout(
         PROBE_LIMIT,
-        link.calls.unary(methods::RANGE, &caller, ResultRoom::default(), encode(&request)).boxed(),
+        link.calls
+            .unary(methods::RANGE, &caller, |_| Ok(Charge::default()), encode(&request))
+            .boxed(),
     )
     .await;
     match answer.map_err(|_| Failure::Refused(Error::Timeout.into()))? {

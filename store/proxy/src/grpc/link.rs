@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use detcd_api::{Error, MESSAGE_BYTES_MAX};
+use detcd_budget::Charge;
 use detcd_config::Url;
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
@@ -23,7 +24,7 @@ use tower_service::Service as _;
 
 use super::caller::Caller;
 use super::codec::Messages;
-use super::memory::ResultRoom;
+use super::memory::WINDOW_BYTES;
 use super::reader::Reader;
 use super::{methods, nonzero, writer};
 use crate::DIAL_LIMIT;
@@ -97,19 +98,30 @@ impl Connector {
     }
 
     pub(super) async fn link<R: Runtime>(&self, url: Url) -> Result<Link, String> {
-        let (calls, watches) = tokio::try_join!(self.connect::<R>(&url), self.connect::<R>(&url))?;
+        let connect = || self.connect::<R>(&url, WINDOW_BYTES);
+        let (calls, watches) = tokio::try_join!(connect(), connect())?;
         Ok(Link { url, calls, watches, abandoned: Stop::default() })
     }
 
-    pub(super) async fn connect<R: Runtime>(&self, url: &Url) -> Result<Connection, String> {
-        R::timeout(DIAL_LIMIT, self.dial::<R>(url).boxed())
+    pub(super) async fn connect<R: Runtime>(
+        &self,
+        url: &Url,
+        window_bytes: u32,
+    ) -> Result<Connection, String> {
+        R::timeout(DIAL_LIMIT, self.dial::<R>(url, window_bytes).boxed())
             .await
             .map_err(|_| format!("{url} does not answer"))?
     }
 
-    async fn dial<R: Runtime>(&self, url: &Url) -> Result<Connection, String> {
+    async fn dial<R: Runtime>(&self, url: &Url, window_bytes: u32) -> Result<Connection, String> {
         let stream = self.dialer.connect::<R>(url).await.map_err(|error| error.to_string())?;
-        let channel = grpc::connect_over::<R>(stream, &url.address(), self.keep_alive).await;
+        let channel = grpc::connect_over_with_window::<R>(
+            stream,
+            &url.address(),
+            self.keep_alive,
+            window_bytes,
+        )
+        .await;
         let connection = Connection {
             channel: channel.map_err(|error| error.to_string())?,
             origin: origin(url),
@@ -118,7 +130,12 @@ impl Connector {
         // Check that the member responds, because the kernel accepts connections even for a frozen process. An error
         // response is good enough.
         match connection
-            .unary(methods::HEALTH_CHECK, &Caller::default(), ResultRoom::default(), Bytes::new())
+            .unary(
+                methods::HEALTH_CHECK,
+                &Caller::default(),
+                |_| Ok(Charge::default()),
+                Bytes::new(),
+            )
             .await
         {
             Err(Failure::Unsent(reason) | Failure::Lost(reason)) => Err(format!("{url}: {reason}")),
@@ -167,11 +184,11 @@ impl Connection {
         &self,
         path: &'static str,
         caller: &Caller,
-        room: ResultRoom,
+        admit: impl Fn(usize) -> Result<Charge, Status> + Send + Sync + 'static,
         request: Bytes,
     ) -> Result<Bytes, Failure> {
         let reader = self.call(path, caller, stream::iter([request]).boxed()).await?;
-        let mut responses = reader.messages(move |bytes| ready(room.admit(bytes)));
+        let mut responses = reader.messages(move |bytes| ready(admit(bytes)));
         let response = next_message(&mut responses).await?;
         while responses.next().await.transpose()?.is_some() {}
         Ok(response)

@@ -20,10 +20,14 @@ const CALL_BYTES: usize = 8 << 10;
 /// The budget accepts any number of results up to this size, so these count as calls.
 const SMALL_BYTES: usize = 128 << 10;
 /// A member can send this much of a stream that the proxy does not read.
-const WINDOW_BYTES: usize = 1 << 20;
+pub(super) const WINDOW_BYTES: u32 = 1 << 20;
+/// The copies of a smaller response are not counted.
+const LARGE_BYTES: usize = 1 << 20;
 const RECHECK: Duration = Duration::from_millis(50);
-/// A watch response is in memory this many times on its way to a client.
-const EVENT_COPIES: usize = 4;
+/// The same for an `Observe`, whose responses are small.
+pub(super) const OBSERVE_WINDOW_BYTES: u32 = 64 << 10;
+/// A response is in memory at most this many times on its way to a client.
+const COPIES: usize = 4;
 
 /// The value of `--memory-budget-bytes`, or a member's default.
 pub(super) fn budget_bytes<R: Runtime>(memory_budget_bytes: usize) -> usize {
@@ -37,7 +41,7 @@ pub(super) fn admit_call(account: &Account, method: Method) -> Result<Charge, St
         methods::LEASE_KEEP_ALIVE | methods::HEALTH_CHECK | methods::STATUS => {
             account.admit_urgent(CALL_BYTES)
         }
-        methods::SNAPSHOT | methods::RANGE_STREAM => account.admit_stream(WINDOW_BYTES),
+        methods::SNAPSHOT | methods::RANGE_STREAM => account.admit_stream(WINDOW_BYTES as usize),
         methods::OBSERVE => account.admit_stream(SMALL_BYTES),
         methods::WATCH | methods::LOCK | methods::CAMPAIGN => account.admit_stream(CALL_BYTES),
         _ => account.admit(CALL_BYTES),
@@ -54,9 +58,9 @@ pub(super) fn admit_events<R: Runtime>(account: &Account, bytes: usize) -> Resul
     if bytes <= CALL_BYTES {
         return Ok(account.call(bytes));
     }
-    let peak = if bytes > WINDOW_BYTES { bytes.saturating_mul(EVENT_COPIES) } else { bytes };
+    let peak = if bytes > LARGE_BYTES { bytes.saturating_mul(COPIES) } else { bytes };
     // One response may exceed the budget, but not the memory.
-    if peak > WINDOW_BYTES && R::free_memory().is_some_and(|free| free < peak as u64) {
+    if exceeds_memory::<R>(bytes) {
         account.report(Reason::Memory);
         tracing::warn!(
             bytes,
@@ -67,8 +71,22 @@ pub(super) fn admit_events<R: Runtime>(account: &Account, bytes: usize) -> Resul
     account.admit(peak).map_err(|_| Error::RequestTooManyRequests.into())
 }
 
-/// The memory for the response of one unary call.
-#[derive(Clone, Default)]
+fn exceeds_memory<R: Runtime>(bytes: usize) -> bool {
+    bytes > LARGE_BYTES
+        && R::free_memory().is_some_and(|free| free / (COPIES as u64) < bytes as u64)
+}
+
+/// A write cannot be repeated, so its response may exceed the budget too.
+pub(super) fn admit_written<R: Runtime>(account: &Account, bytes: usize) -> Result<Charge, Status> {
+    let is_large = bytes > CALL_BYTES && !exceeds_memory::<R>(bytes);
+    match is_large.then(|| account.admit_final_result(bytes)) {
+        Some(Ok(charge)) => Ok(charge),
+        Some(Err(_)) | None => admit_result(account, bytes),
+    }
+}
+
+/// The memory for the response of a read.
+#[derive(Clone)]
 pub(super) struct ResultRoom {
     account: Account,
     attempts: Arc<Mutex<Attempts>>,
@@ -172,7 +190,7 @@ pub(super) async fn reserve<R: Runtime>(account: Account, bytes: usize) -> Charg
 
 /// Waits until a watcher could take a large response, because it would otherwise be detached again.
 pub(super) async fn room_to_resume<R: Runtime>(account: Account) {
-    reserve::<R>(account, WINDOW_BYTES).await;
+    reserve::<R>(account, LARGE_BYTES).await;
 }
 
 /// Keeps `charge` as long as any part of `data` lives.

@@ -12,6 +12,7 @@ use tonic::body::Body;
 use tonic::codegen::StdError;
 use tower_service::Service as _;
 
+use super::memory::WINDOW_BYTES;
 use super::router::Router;
 use super::upstream::Upstream;
 use super::{endpoint_health, link};
@@ -63,7 +64,7 @@ async fn member_metrics<R: Runtime>(upstream: &Upstream<R>) -> Result<String, St
     let origin = link::origin(url);
     // With TLS, the dialer offers only HTTP/2. Without TLS, HTTP/1 is needed, because etcd treats HTTP/2 as gRPC.
     if url.is_secure() {
-        let mut channel = upstream.connector.connect::<R>(url).await?.channel;
+        let mut channel = upstream.connector.connect::<R>(url, WINDOW_BYTES).await?.channel;
         let request = Request::get(format!("{origin}metrics")).body(Body::empty())?;
         std::future::poll_fn(|task| channel.poll_ready(task)).await?;
         let response = channel.call(request).await?.map(Body::new);

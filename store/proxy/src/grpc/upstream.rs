@@ -115,9 +115,10 @@ impl<R: Runtime> Upstream<R> {
         if methods::is_repeatable(path) {
             return self.read(path, caller, account, request.clone()).await;
         }
-        let room = &ResultRoom::of(account);
         let call = |link: Arc<Link>| async move {
-            link.calls.unary(path, caller, room.clone(), request.clone()).await
+            let account = account.clone();
+            let admit = move |bytes| memory::admit_written::<R>(&account, bytes);
+            link.calls.unary(path, caller, admit, request.clone()).await
         };
         self.attempt(false, call).await
     }
@@ -133,7 +134,8 @@ impl<R: Runtime> Upstream<R> {
     ) -> Result<Bytes, Status> {
         let (room, request) = (&ResultRoom::of(account), &request);
         let call = |link: Arc<Link>| async move {
-            link.calls.unary(path, caller, room.clone(), request.clone()).await
+            let room = room.clone();
+            link.calls.unary(path, caller, move |bytes| room.admit(bytes), request.clone()).await
         };
         let deadline = R::Instant::now() + RESULT_PATIENCE;
         loop {
@@ -175,8 +177,12 @@ impl<R: Runtime> Upstream<R> {
         let place = self.streams.clone().try_acquire_owned();
         let place =
             place.map_err(|_| Status::resource_exhausted("the proxy has too many streams"))?;
+        let window_bytes = match path {
+            methods::OBSERVE => memory::OBSERVE_WINDOW_BYTES,
+            _ => memory::WINDOW_BYTES,
+        };
         let call = |link: Arc<Link>| async move {
-            let own = match self.connector.connect::<R>(&link.url).await {
+            let own = match self.connector.connect::<R>(&link.url, window_bytes).await {
                 Ok(own) => own,
                 // The member may just be at its connection limit. Abandon the shared link only if a probe fails too.
                 Err(problem) => {

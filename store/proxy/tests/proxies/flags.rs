@@ -26,12 +26,11 @@ async fn bad_flags_are_refused_in_one_line() {
         ("grpc-proxy", "--tls-min-version=TLS1.3 --tls-max-version=TLS1.2", "greater than max"),
         ("grpc-proxy", "--listen-cipher-suites=x", "unexpected TLS cipher suite"),
         ("grpc-proxy", "--debug=perhaps", "--debug"),
-        ("grpc-proxy", "--experimental-leasing-prefix=a", "not supported"),
     ] {
         let refused = start(kind, taken, flags).await.err().expect(flags);
         assert!(refused.contains(problem) && !refused.contains('\n'), "{refused}");
     }
-    let accepted = "--experimental-serializable-ordering --enable-pprof --tls-max-version=";
+    let accepted = "--experimental-serializable-ordering --experimental-leasing-prefix=a --enable-pprof --tls-max-version=";
     start("grpc-proxy", taken, accepted).await.unwrap().stop().await;
 }
 
