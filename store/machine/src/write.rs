@@ -21,7 +21,7 @@ const META_CHANGES: usize = 3;
 const DELETION_STEP_KEYS: usize = 1024;
 /// The memory that a deleted key takes until its commit, besides a copy of the key: its event, its change, its
 /// tombstone, and its entry in the index.
-pub const DELETION_BYTES: usize = 500;
+pub const DELETION_BYTES: usize = 600;
 
 pub(crate) struct Write<'a> {
     index: &'a mut Index,
@@ -85,9 +85,11 @@ impl<'a> Write<'a> {
         let mut rest = Span::new(&delete.key, &delete.range_end);
         let (count, mut prev_kvs) = (self.index.count(&rest), Vec::new());
         self.reserve(count);
-        for _ in 0..count.div_ceil(DELETION_STEP_KEYS) {
-            let step = first_live_keys(self.index, &rest);
-            rest = rest.after(&step.last().expect("the keys were counted").0);
+        for left in (1..=count).rev().step_by(DELETION_STEP_KEYS) {
+            let step = first_live_keys(self.index, &rest, left.min(DELETION_STEP_KEYS));
+            if left > step.len() {
+                rest = rest.after(&step.last().expect("the keys were counted").0);
+            }
             for (key, seen) in step {
                 prev_kvs.extend(delete.prev_kv.then(|| self.value(seen.revision)));
                 self.delete(key, &seen);
@@ -197,15 +199,11 @@ pub(crate) fn stored_value(rows: &dyn Rows, revision: Revision) -> Arc<KeyValue>
     }
 }
 
-fn first_live_keys(index: &Index, span: &Span) -> Vec<(Bytes, Seen)> {
-    let mut live = Vec::new();
+fn first_live_keys(index: &Index, span: &Span, count: usize) -> Vec<(Bytes, Seen)> {
+    let mut live = Vec::with_capacity(count);
     let _ = index.walk(span, Keys::Live, Direction::Ascending, &mut |key, history| {
         live.extend(history.latest().map(|seen| (Bytes::copy_from_slice(key), seen)));
-        if live.len() < DELETION_STEP_KEYS {
-            ControlFlow::Continue(())
-        } else {
-            ControlFlow::Break(())
-        }
+        if live.len() < count { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     });
     live
 }

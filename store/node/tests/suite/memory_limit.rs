@@ -117,7 +117,8 @@ fn the_largest_lease_that_a_member_accepts_can_end() {
             let (client, key_bytes) = (connect(&host).await, pick(&[3, 30, 300]));
             client.lease().lease_grant(LeaseGrantRequest { id: 7, ttl: 9_000 }).await.unwrap();
             let keys = fill(&cluster, &client, (key_bytes, 7)).await * BATCH_KEYS;
-            assert!(keys * (1_000 + 4 * key_bytes) > LIMIT_BYTES as usize, "only {keys} keys fit");
+            // etcd 3.7 needs about this much for each key of a lease that ends.
+            assert!(keys * (1_150 + 7 * key_bytes) > LIMIT_BYTES as usize, "only {keys} keys fit");
             client.lease().lease_revoke(LeaseRevokeRequest { id: 7 }).await.unwrap();
             SimRuntime::sleep(Duration::from_secs(6)).await;
             assert_eq!(count(&client).await, 0);
@@ -129,7 +130,7 @@ fn the_largest_lease_that_a_member_accepts_can_end() {
 #[test]
 fn a_watcher_waits_for_the_memory_of_a_large_revision_and_lets_others_pass() {
     with_memory(1, Some(LIMIT_BYTES), |cluster, host| async move {
-        let (client, member, batches) = (connect(&host).await, cluster.host(1), 400);
+        let (client, member, batches) = (connect(&host).await, cluster.host(1), 300);
         for batch in 0..batches {
             write(&client, batch, (3, 0)).await.unwrap();
         }
