@@ -43,6 +43,8 @@ fn joint(old: &Membership, steps: ChangeMembers<u64, MemberNode>) -> Option<Memb
     if before == after || after.is_empty() {
         return None;
     }
+    let changed = before.symmetric_difference(after).count();
+    assert_eq!(changed, 1, "a step changes the voters from {before:?} to {after:?}");
     let nodes: BTreeMap<_, _> = new.nodes().map(|(id, node)| (*id, node.clone())).collect();
     Membership::new(vec![before.clone(), after.clone()], nodes).ok()
 }

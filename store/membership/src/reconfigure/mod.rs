@@ -196,8 +196,13 @@ impl<R: Runtime> Reconfigurer<R> {
     }
 
     async fn commit(&self, steps: ChangeMembers<u64, MemberNode>) -> Result<u64, ChangeError> {
+        assert!(self.turn.try_lock().is_err(), "a membership change runs outside its turn");
         match joint::change_membership(&self.raft, steps).await {
-            Ok(response) => Ok(response.log_id.index),
+            Ok(response) => {
+                let sets = response.membership.as_ref().map(|it| it.get_joint_config().len());
+                assert!(sets.is_none_or(|sets| sets == 1), "a change ends in joint consensus");
+                Ok(response.log_id.index)
+            }
             Err(RaftError::Fatal(_)) => Err(LeaderError::Stopped.into()),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {
                 // Not `NotLeader`, which would mean that nothing happened: the joint membership may already be
