@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::time::Duration;
 
 use futures_util::future::{Either, FutureExt as _, select};
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::{Notify, Semaphore, SemaphorePermit};
 
 use crate::memory::Lines;
 use crate::pool::{Kind, Need, Share};
@@ -48,6 +48,8 @@ pub(crate) struct Connection {
     stream_window_bytes: usize,
     pub(crate) sent_bytes: AtomicUsize,
     pub(crate) received_bytes: AtomicUsize,
+    /// Notified when too many requests wait on its streams.
+    pub(crate) overflowed: Notify,
 }
 
 /// Counts a write in its connection's backlog.
@@ -78,6 +80,7 @@ impl Account {
                 .clamp(STREAM_WINDOW_BYTES_MIN, STREAM_WINDOW_BYTES_MAX),
             sent_bytes: AtomicUsize::new(0),
             received_bytes: AtomicUsize::new(0),
+            overflowed: Notify::new(),
             budget,
         };
         Self(Some(Open { connection: Arc::new(connection), user: None }))

@@ -40,6 +40,10 @@ impl Floods {
         Arc::new(Self { turns, writes: 0.into(), restraint_bytes: 0.into() })
     }
 
+    pub(crate) fn writes(&self) -> usize {
+        self.writes.load(SeqCst)
+    }
+
     pub(crate) fn begin(self: &Arc<Self>, party: &Arc<Party>, size: usize) -> Unfinished {
         let is_flood = party.unfinished_bytes.fetch_add(size, Relaxed) > FLOOD_BYTES;
         // This is checked twice, because another thread may begin or end the party's own flood meanwhile.
@@ -47,7 +51,7 @@ impl Floods {
         if is_flood {
             party.flood_writes.fetch_add(1, SeqCst);
             self.writes.fetch_add(1, SeqCst);
-        } else if is_calm() && self.writes.load(SeqCst) > 0 && is_calm() {
+        } else if is_calm() && self.writes() > 0 && is_calm() {
             self.restraint_bytes.store(RESTRAINT_LENGTH_BYTES, Relaxed);
         }
         let spend = |left: usize| left.checked_sub(size);
@@ -62,10 +66,12 @@ impl Drop for Unfinished {
     fn drop(&mut self) {
         if let Some(floods) = &self.floods {
             // In the other order, a party could take the end of its own flood for another party's.
-            floods.writes.fetch_sub(1, SeqCst);
-            self.party.flood_writes.fetch_sub(1, SeqCst);
+            for writes in [&floods.writes, &self.party.flood_writes] {
+                assert!(writes.fetch_sub(1, SeqCst) > 0, "a flood ends a write that has not begun");
+            }
         }
-        self.party.unfinished_bytes.fetch_sub(self.size, Relaxed);
+        let unfinished = self.party.unfinished_bytes.fetch_sub(self.size, Relaxed);
+        assert!(unfinished >= self.size, "a party ends a write that has not begun");
     }
 }
 

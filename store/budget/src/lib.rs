@@ -127,7 +127,7 @@ impl Budget {
     }
 
     pub fn usage(&self) -> [Usage; 3] {
-        let calls = &[&[Kind::Urgent, Kind::Streams], INPUT].concat()[..];
+        let calls = &[&[Kind::Urgent, Kind::Streams, Kind::Queued], INPUT].concat()[..];
         self.0.pool.refresh();
         [("calls", calls), ("responses", OUTPUT), ("results", &[Kind::Results])].map(
             |(pool, kinds)| {
@@ -135,6 +135,18 @@ impl Budget {
                 Usage { pool, used, limit: used + self.0.pool.free() }
             },
         )
+    }
+
+    /// What clients hold, by name. All amounts are 0 once the clients have left.
+    pub fn held(&self) -> [(&'static str, usize); 5] {
+        let Shared { pool, writes, floods, reads, .. } = &*self.0;
+        [
+            ("connections", Arc::strong_count(pool) - 1),
+            ("bytes of the memory budget", pool.used()),
+            ("bytes of writes", writes.running()),
+            ("writes of floods", floods.writes()),
+            ("steps of reads", reads.running()),
+        ]
     }
 
     /// The clients that were recently delayed or refused.

@@ -24,6 +24,8 @@ const RELEASE_TIME: Duration = Duration::from_secs(2);
 const SMALL_REQUEST_BYTES: usize = 16 << 10;
 /// Waiting requests must leave a part of the connection's window to the requests that are being read.
 const UNREAD_BYTES_MAX: usize = CONNECTION_WINDOW_BYTES as usize / 4 * 3;
+/// Two streams that are not served take up to this many windows.
+const MODEST_WINDOWS: usize = 6;
 /// A connection has stalled if it moves less than `STALL_BYTES` in this time.
 const STALL_TIME: Duration = Duration::from_secs(30);
 const STALL_BYTES: usize = 64 << 10;
@@ -64,14 +66,20 @@ impl Account {
         self.admit_as(Kind::Unread, bytes)
     }
 
-    /// Fails if the requests that wait on a stream must be dropped.
-    pub fn keep_unread(&self) -> Result<(), Exhausted> {
-        const KINDS: &[Kind] = &[Kind::Unread];
-        let modest_bytes = GUARANTEED_BYTES + 2 * self.stream_window_bytes() as usize;
-        self.require(|it| {
-            it.is_below(KINDS, Need::Vital)
-                || it.held(KINDS) <= modest_bytes && !it.is_flooded(KINDS)
-        })
+    /// An empty charge for requests that the service of a stream has not taken yet.
+    pub fn queued(&self) -> Charge {
+        self.charge(Kind::Queued, 0)
+    }
+
+    /// Makes the connection count as [stalled](Self::stalled) if such requests exceed its share.
+    pub fn check_queued(&self) {
+        const KINDS: &[Kind] = &[Kind::Queued];
+        let modest_bytes = MODEST_WINDOWS * self.stream_window_bytes() as usize;
+        let is_modest = |it: &Share| it.held(KINDS) <= modest_bytes && !it.is_flooded(KINDS);
+        if let Some(open) = self.lacks(|it| it.has_room(KINDS, Need::Call) || is_modest(it)) {
+            open.report(Reason::Memory);
+            open.connection.overflowed.notify_one();
+        }
     }
 
     /// Charges for a result that cannot be produced again. It may exceed the budget, unless results already fill it.
@@ -257,12 +265,16 @@ impl Account {
     }
 
     /// Resolves when the connection should be closed: others wait for memory, and its client holds a large part
-    /// without receiving its responses or completing its requests.
+    /// without receiving its responses or completing its requests. Or too many requests wait on its streams.
     pub async fn stalled(&self) {
-        let Some(Connection { budget, share, sent_bytes, received_bytes, .. }) = self.connection()
-        else {
-            return pending().await;
-        };
+        let Some(connection) = self.connection() else { return pending().await };
+        select(pin!(connection.overflowed.notified()), pin!(connection.stalled())).await;
+    }
+}
+
+impl Connection {
+    async fn stalled(&self) {
+        let Self { budget, share, sent_bytes, received_bytes, .. } = self;
         let holds_much = |kinds: &[Kind]| {
             let is_large = share.held(kinds) > share.pool.capacity.bytes() / 16;
             is_large || share.held(kinds) > DRAINED_BYTES && !share.is_below(kinds, Need::Spare)

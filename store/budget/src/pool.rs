@@ -33,6 +33,8 @@ pub(crate) enum Kind {
     Urgent,
     /// Watchers, and calls that may last for any time.
     Streams,
+    /// Requests that the service of a stream has not taken yet.
+    Queued,
     Calls,
     /// Requests that wait for memory, as far as they have arrived.
     Unread,
@@ -90,12 +92,16 @@ impl Pool {
         self.held.of(kinds)
     }
 
+    pub(crate) fn used(&self) -> usize {
+        self.used.load(Relaxed)
+    }
+
     pub(crate) fn free(&self) -> usize {
-        self.capacity.bytes().saturating_sub(self.used.load(Relaxed))
+        self.capacity.bytes().saturating_sub(self.used())
     }
 
     pub(crate) fn refresh(&self) {
-        self.capacity.refresh(self.used.load(Relaxed));
+        self.capacity.refresh(self.used());
     }
 }
 
@@ -235,7 +241,7 @@ impl Charge {
     pub(crate) fn bytes_max(&self, capacity_min: usize) -> usize {
         let Some((share, kind)) = &self.owner else { return usize::MAX };
         let pool = &share.pool;
-        let free = pool.capacity.bytes().max(capacity_min).saturating_sub(pool.used.load(Relaxed));
+        let free = pool.capacity.bytes().max(capacity_min).saturating_sub(pool.used());
         let own = share.held(&[*kind]);
         // Beside another connection's huge result, a connection still gets a third of the rest.
         let beside_others = free.saturating_sub(2 * own) / 3;

@@ -91,6 +91,10 @@ impl Turns {
         Arc::new(Self { capacity, state: Mutex::default() })
     }
 
+    pub(crate) fn running(&self) -> usize {
+        lock(&self.state).running
+    }
+
     /// `size` counts towards the capacity, and `cost` advances the party's `clock`.
     pub(crate) fn enter<'a>(
         self: &'a Arc<Self>,
@@ -102,6 +106,7 @@ impl Turns {
         let start = clock.load(Relaxed).max(state.now.saturating_sub(HEAD_START));
         clock.store(start + cost, Relaxed);
         if state.running < self.capacity {
+            assert!(state.waiting.is_empty(), "work waits although there is room");
             state.begin(start, size, cost);
             return Ok(self.turn(size));
         }
@@ -148,7 +153,7 @@ impl Drop for Ticket<'_> {
 impl Drop for Running {
     fn drop(&mut self) {
         let (mut state, mut calls) = (lock(&self.turns.state), Vec::new());
-        state.running -= self.size;
+        state.running = state.running.checked_sub(self.size).expect("a turn ends only once");
         while state.running < self.turns.capacity
             && let Some(((start, _), (size, cost, call))) = state.waiting.pop_first()
         {

@@ -220,7 +220,7 @@ async fn given_up<R: Runtime>(place: &Place, options: &ServerOptions, account: &
         account.stalled().await;
         tracing::warn!(
             client = account.name(),
-            "closing a connection that holds memory and makes no progress"
+            "closing a connection that holds too much memory in unread responses or waiting requests"
         );
     };
     R::select2(unused, stalled).await;

@@ -1,11 +1,13 @@
 //! Counts the requests that wait on a stream.
 //!
-//! h2 buffers up to a window for a stream that is not read, and hyper does not tell how much. So a task reads a little
-//! ahead of the service. If the service falls further behind, the stream is charged for a full window.
+//! h2 buffers up to a window for a stream that is not read, and hyper does not tell how much. So a task moves up to a
+//! window into a buffer of its own. Only if that fills, the stream is also charged for h2's window.
+//!
+//! Without room, the whole connection is closed. A stream that its client does not read could not be ended.
 
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
-use std::time::Duration;
 
 use bytes::Bytes;
 use detcd_budget::{Account, Charge, in_own_task};
@@ -18,26 +20,23 @@ use tokio::sync::Notify;
 use tonic::Status;
 use tonic::body::Body;
 
-use super::reply::lacks_memory;
-
-const AHEAD_BYTES: usize = 4 << 10;
-/// A service that takes its requests within this time keeps up, so its stream is never refused.
-const PATIENCE: Duration = Duration::from_millis(10);
+/// The service gets this much at a time, because its decoder would keep a larger buffer until the stream ends.
+const FRAME_BYTES_MAX: usize = 4 << 10;
 
 struct Buffer {
-    data: Mutex<(Vec<u8>, Charge)>,
+    data: Mutex<(VecDeque<u8>, Charge)>,
     reader: AtomicWaker,
-    emptied: Notify,
+    taken: Notify,
 }
 
-/// Wraps the requests of a stream. They end with an error if they wait, and the budget has no room for them.
+/// Wraps the requests of a stream.
 pub fn read_ahead<R: Runtime>(requests: Body, account: &Account) -> Body {
     if account.is_unlimited() {
         return requests;
     }
-    let data = Mutex::new((Vec::new(), account.unread()));
-    let buffer = Arc::new(Buffer { data, reader: AtomicWaker::new(), emptied: Notify::new() });
-    let filling = fill::<R>(Arc::clone(&buffer), requests, account.clone());
+    let data = Mutex::new((VecDeque::new(), account.queued()));
+    let buffer = Arc::new(Buffer { data, reader: AtomicWaker::new(), taken: Notify::new() });
+    let filling = fill(Arc::clone(&buffer), requests, account.clone());
     let (mut filling, mut end) = (Some(Box::pin(in_own_task::<R, _>(filling))), None);
     Body::new(StreamBody::new(stream::poll_fn(move |task| {
         buffer.reader.register(task.waker());
@@ -52,12 +51,8 @@ pub fn read_ahead<R: Runtime>(requests: Body, account: &Account) -> Body {
     })))
 }
 
-async fn fill<R: Runtime>(
-    buffer: Arc<Buffer>,
-    mut requests: Body,
-    account: Account,
-) -> Result<(), Status> {
-    let mut window = account.unread();
+async fn fill(buffer: Arc<Buffer>, mut requests: Body, account: Account) -> Result<(), Status> {
+    let (mut window, window_bytes) = (account.queued(), account.stream_window_bytes() as usize);
     loop {
         let frame = if let Some(frame) = requests.frame().now_or_never() {
             frame
@@ -68,25 +63,25 @@ async fn fill<R: Runtime>(
         let Some(frame) = frame.transpose()? else { return Ok(()) };
         // The requests of gRPC have no trailers.
         buffer.push(&frame.into_data().unwrap_or_default());
-        if buffer.is_full() {
-            window.set(account.stream_window_bytes() as usize);
-            if Box::pin(R::timeout(PATIENCE, buffer.room())).await.is_err() {
-                account.keep_unread().map_err(|_| lacks_memory())?;
-                Box::pin(buffer.room()).await;
-            }
+        if buffer.len() >= window_bytes {
+            window.set(window_bytes);
+        }
+        account.check_queued();
+        while buffer.len() >= window_bytes {
+            buffer.taken.notified().await;
         }
     }
 }
 
 impl Buffer {
-    fn data(&self) -> MutexGuard<'_, (Vec<u8>, Charge)> {
+    fn data(&self) -> MutexGuard<'_, (VecDeque<u8>, Charge)> {
         self.data.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn push(&self, bytes: &[u8]) {
         let mut guard = self.data();
         let (data, charge) = &mut *guard;
-        data.extend_from_slice(bytes);
+        data.extend(bytes);
         charge.set(data.capacity());
         drop(guard);
         self.reader.wake();
@@ -97,18 +92,17 @@ impl Buffer {
         if data.is_empty() {
             return None;
         }
-        charge.set(0);
-        self.emptied.notify_one();
-        Some(std::mem::take(data).into())
+        let frame = if data.len() > FRAME_BYTES_MAX {
+            data.drain(..FRAME_BYTES_MAX).collect()
+        } else {
+            Vec::from(std::mem::take(data))
+        };
+        charge.set(data.capacity());
+        self.taken.notify_one();
+        Some(frame.into())
     }
 
-    fn is_full(&self) -> bool {
-        self.data().0.len() >= AHEAD_BYTES
-    }
-
-    async fn room(&self) {
-        while self.is_full() {
-            self.emptied.notified().await;
-        }
+    fn len(&self) -> usize {
+        self.data().0.len()
     }
 }

@@ -108,6 +108,9 @@ impl<R: Runtime> Session<R> {
             if self.subscription.kept.is_none() {
                 self.kept.set(0);
             }
+            if !self.oversized.is_empty() && self.subscription.queue.lagging_count() == 0 {
+                self.oversized.clear();
+            }
             if tick.is_none() && self.subscription.wants_ticks() {
                 tick = Some(Box::pin(R::sleep(self.service.options.interval::<R>())));
             }
