@@ -34,6 +34,7 @@ use super::checks::panic_verdict;
 use super::checks::quorum_recovery;
 use super::checks::recovered_commits;
 use super::checks::rejoins;
+use super::checks::rest;
 use super::cluster::member_events;
 use super::cluster::members::Members;
 use super::faults::discovery;
@@ -348,14 +349,22 @@ impl Run {
             if let Some(proxy) = proxy {
                 proxy.stop().await;
             }
-            self.record_files().await;
-            if self.plan.cluster.has_epilogue() {
-                // The members' records end here, so no later answer may enter the history.
-                requests.ended().await;
-            }
-            if self.plan.cluster.mistake.is_some() {
-                SimRuntime::sleep(REQUESTS_END + 4 * self.plan.cluster.speeds.slack()).await;
-            }
+            self.wind_up(&requests).await;
+        }
+    }
+
+    /// Ends a run whose workload has stopped. `requests` are those of its steps.
+    async fn wind_up(&self, requests: &Background) {
+        if self.findings.list().is_empty() {
+            rest::check(&self.members, &self.findings, self.recovery_limit()).await;
+        }
+        self.record_files().await;
+        if self.plan.cluster.has_epilogue() {
+            // The members' records end here, so no later answer may enter the history.
+            requests.ended().await;
+        }
+        if self.plan.cluster.mistake.is_some() {
+            SimRuntime::sleep(REQUESTS_END + 4 * self.plan.cluster.speeds.slack()).await;
         }
     }
 

@@ -209,6 +209,11 @@ impl Cluster {
         self.live.access(member).map(|access| access.window.look(keys_max))
     }
 
+    /// What a member [holds](inspect::Inspector::held) for its clients. Empty if the member is down.
+    pub fn held(&self, member: usize) -> Vec<(&'static str, usize)> {
+        self.live.access(member).map(|access| access.window.held()).unwrap_or_default()
+    }
+
     /// The durable content of a member's audit log.
     pub fn audit_log(&self, member: usize) -> String {
         self.audit_disks.of(&self.world, member).text()

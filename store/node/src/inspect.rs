@@ -5,13 +5,14 @@
 
 use std::sync::Arc;
 
+use detcd_budget::Budget;
 use detcd_machine::LiveKey;
 use detcd_raft::Raft;
 use detcd_raft::raft_status::RaftStatus;
 use detcd_runtime::Runtime;
 use detcd_state::State;
 use detcd_wal as wal;
-use detcd_watch::{Hub, WatcherStatus};
+use detcd_watch::{Counts, Hub, WatcherStatus};
 
 /// A read-only handle to a member's internal state. It keeps parts of the member alive, so drop it when the member
 /// stops.
@@ -21,6 +22,7 @@ pub struct Inspector<R: Runtime> {
     pub(crate) log: wal::Log<R>,
     pub(crate) state: Arc<State<R>>,
     pub(crate) hub: Hub,
+    pub(crate) budget: Budget,
 }
 
 /// The state of a member at one moment.
@@ -51,6 +53,14 @@ pub struct View {
 }
 
 impl<R: Runtime> Inspector<R> {
+    /// What the member holds for clients and requests, by name. Empty on an idle member without clients.
+    pub fn held(&self) -> Vec<(&'static str, usize)> {
+        let Counts { streams, synced, unsynced } = self.hub.counts();
+        let watches = [("watch streams", streams), ("watchers", synced + unsynced)];
+        let all = self.budget.held().into_iter().chain(self.state.held()).chain(watches);
+        all.filter(|(_, amount)| *amount > 0).collect()
+    }
+
     /// Reads the state, with at most `keys_max` keys.
     pub fn look(&self, keys_max: usize) -> View {
         let raft = RaftStatus::of(&self.raft);

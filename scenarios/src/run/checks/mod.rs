@@ -24,6 +24,7 @@ pub(super) mod recoverable;
 pub(super) mod recovered_commits;
 pub(super) mod rejoins;
 pub(super) mod resource_growth;
+pub(super) mod rest;
 pub(super) mod serving_check;
 pub(super) mod settled_disk;
 mod stored_changes;

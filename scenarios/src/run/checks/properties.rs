@@ -10,6 +10,9 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "backups" => {
             "Each period gets one backup with all earlier writes, and the newest backups are kept."
         }
+        "rest" => {
+            "A member releases all memory, turns, watches and pins of clients that have left."
+        }
         "stored changes" => "Every stored moment can be restored, and every gap is reported.",
         "blocking calls" => "A running member makes its disk calls outside the runtime's threads.",
         "bounded growth" => {

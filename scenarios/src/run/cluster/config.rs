@@ -18,6 +18,9 @@ pub(crate) const ED25519_KEY: &[u8] = include_bytes!("../../../../sim/certificat
 pub(crate) const ED25519_CERTIFICATE: &[u8] =
     include_bytes!("../../../../sim/certificates/member.crt");
 
+/// The smallest `--memory-budget-bytes` that a member accepts.
+const SMALL_BUDGET_BYTES: usize = 4 << 20;
+
 /// Possible intervals between database commits.
 const FLUSH_INTERVALS_MS: [u64; 4] = [20, 100, 100, 1_000];
 
@@ -84,6 +87,10 @@ pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
         config.member.auth_token_ttl = SHORT_TOKEN_TTL;
     }
     plan.sizes.apply(&mut config.member);
+    let budget = world.streams().draw(Stream::Fault, Key::of("memory budget"));
+    if plan.sizes.cache_bytes.is_some() && budget.below(2) == 0 {
+        config.member.memory_budget_bytes = SMALL_BUDGET_BYTES;
+    }
     // Frequent commits keep the database close to the log's end; rare commits make a restart replay entries.
     let flush = world.streams().draw(Stream::Fault, Key::of("flush interval"));
     let intervals = FLUSH_INTERVALS_MS.len() as u64;
@@ -92,7 +99,8 @@ pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
     config.member.watch_progress_notify_interval = PROGRESS_INTERVAL;
     config.member.enable_console = true;
     let tokens = world.streams().draw(Stream::Fault, Key::of("signed tokens"));
-    if tokens.below(SIGNED_TOKENS_ONE_IN) == 0 {
+    // Members with different clocks must refuse each other's signed tokens.
+    if tokens.below(SIGNED_TOKENS_ONE_IN) == 0 && plan.clock_offsets.is_zero() {
         config.member.auth_token =
             signed_tokens(&mut Dice::new(world.streams().source(Stream::Fault, "token key")));
     }

@@ -142,8 +142,9 @@ impl<R: Runtime> Node<R> {
 
     /// A view of the member's internal state while it runs.
     pub fn window(&self) -> Inspector<R> {
-        let state = self.replica.state().clone();
-        Inspector { raft: self.raft.clone(), log: self.log.clone(), state, hub: self.hub.clone() }
+        let (state, budget) = (self.replica.state().clone(), self.replica.budget().clone());
+        let (raft, log, hub) = (self.raft.clone(), self.log.clone(), self.hub.clone());
+        Inspector { raft, log, state, hub, budget }
     }
 
     /// The bound client addresses. If a URL has port 0, its address has the port that was assigned.

@@ -62,8 +62,11 @@ pub(crate) fn with_memory<F: Future<Output = ()> + Send + 'static>(
         limit.inspect(|limit| cluster.host(1).limit_memory(*limit));
         let host = cluster.client("client", 1);
         R::sleep(5 * SECOND).await;
-        let task = host.host().spawn(test(cluster, host.clone()));
+        let task = host.host().spawn(test(cluster.clone(), host.clone()));
         R::timeout(600 * SECOND, task).await.expect("no client waits for ever").unwrap();
+        world.network().reset_connections(host.host().id(), cluster.host(1).id());
+        R::sleep(SECOND).await;
+        assert_eq!(cluster.held(1), []);
     });
 }
 
@@ -413,7 +416,7 @@ fn a_flood_of_new_watchers_is_held_back_and_its_stream_goes_on() {
 
 #[test]
 fn too_many_watchers_wait_for_a_cancellation_and_leave_room_for_calls() {
-    with_small_budget(1, |_, host| async move {
+    with_small_budget(1, |cluster, host| async move {
         let (client, (requests, mut queue)) =
             (connect(&host).await, tokio::sync::mpsc::unbounded_channel());
         let queue = stream::poll_fn(move |task| queue.poll_recv(task));
@@ -426,6 +429,8 @@ fn too_many_watchers_wait_for_a_cancellation_and_leave_room_for_calls() {
             watchers += 1;
         }
         assert!(watchers > BUDGET_BYTES / (16 << 10), "only {watchers} watchers fit");
+        let held = cluster.held(1);
+        assert!(held.contains(&("connections", 1)) && held.contains(&("watchers", watchers)));
         let refusal = client.watch().watch(stream::pending::<WatchRequest>()).await.unwrap_err();
         assert_eq!(
             (refusal.code(), refusal.message()),
