@@ -5,11 +5,10 @@
 //!
 //! This technique is known as swarm testing. The `run` module executes the plans.
 //!
-//! Most seeds get a focused plan with one subject. Some get a short plan that mixes subjects, and a few get a long plan,
+//! Most seeds get a focused plan with one subject. Many get a short plan that mixes features, and a few get a long plan,
 //! for the states that only load and time produce. Others get a plan with accidents of volumes.
 
 mod accidents;
-mod companions;
 mod data_corruption;
 mod disk_calls;
 mod disk_loss;
@@ -56,7 +55,7 @@ const CLOCK_OFFSETS: [Duration; 4] = [
 ];
 
 /// The weights of focused, short and long plans. A short plan costs about four focused ones, and a long plan fifteen.
-const WEIGHTS: [u64; 3] = [183, 16, 1];
+const WEIGHTS: [u64; 3] = [145, 54, 1];
 /// The share of the seeds whose plans have accidents of volumes. The weights above divide the other seeds.
 const ACCIDENTS_PERCENT: u64 = 15;
 /// The steps that long plans draw follow each other this many times faster in the other plans.
@@ -93,7 +92,7 @@ pub fn long_plan(seed: u64) -> Plan {
     let streams = Streams::new(seed);
     let dice = |name| Dice::new(source(&streams, name));
     let users = users(&mut dice("swarm users"));
-    let clock_offsets = clock_offsets(&mut dice("swarm clocks"), users);
+    let clock_offsets = clock_offsets(&mut dice("swarm clocks"));
     let mut cluster = ClusterPlan { clock_offsets, ..cluster(&mut dice("swarm cluster")) };
     speeds::draw(dice("swarm speeds"), &mut cluster);
     cluster.sizes = small_limits::draw(dice("swarm sizes"));
@@ -174,11 +173,10 @@ pub fn kinds() -> BTreeSet<StepKind> {
     steps.filter(|step| step.action.is_class()).map(|step| step.action.kind()).collect()
 }
 
-/// Draws the maximum error of the wall clocks, which is 0 for three out of four seeds. With authentication, it is
-/// always 0, because members with different clocks must refuse each other's signed tokens.
-fn clock_offsets(dice: &mut Dice, users: u64) -> Duration {
+/// Draws the maximum error of the wall clocks, which is 0 for three out of four seeds.
+fn clock_offsets(dice: &mut Dice) -> Duration {
     let offset = *dice.pick(&CLOCK_OFFSETS);
-    if users == 0 && dice.below(4) == 0 { offset } else { Duration::ZERO }
+    if dice.below(4) == 0 { offset } else { Duration::ZERO }
 }
 
 fn source(streams: &Streams, name: &str) -> Source {
@@ -260,26 +258,6 @@ mod tests {
             let text = plan.to_string();
             let again = parse(NAME, &text).unwrap_or_else(|error| panic!("{error} in\n{text}"));
             assert_eq!(again, plan);
-        }
-    }
-
-    #[test]
-    fn slow_machines_and_tiny_sizes_are_drawn_often() {
-        let plans: Vec<String> = (0..1_500).map(|seed| short_plan(seed).to_string()).collect();
-        let speeds = ["round-trip", "fsync", "bandwidth", "slow-members"];
-        let sizes = ["chunk-rows", "cache-bytes", "segment-bytes", "checkpoint-interval"];
-        for setting in speeds.into_iter().chain(sizes).chain([
-            "overwrites",
-            "tls",
-            "auto-compaction",
-            "proxy",
-            "json",
-            "deadline",
-            "audit",
-            "backups",
-        ]) {
-            let count = plans.iter().filter(|plan| plan.contains(&format!("\n{setting} "))).count();
-            assert!(count >= 10, "{count} of 1,500 short plans set {setting}");
         }
     }
 

@@ -61,7 +61,6 @@ pub fn parse(name: &str, text: &str) -> Result<Plan, ParseErrors> {
     if are_settings_valid {
         let checks = [
             Parser::check_timing,
-            Parser::check_clocks,
             Parser::check_speeds,
             Parser::check_combinations,
             Parser::check_accidents,

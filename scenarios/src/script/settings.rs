@@ -180,29 +180,11 @@ impl Parser {
         Err(ParseError { line, reason })
     }
 
-    /// Rejects a script that has both users and clock offsets, because members with different clocks must refuse each
-    /// other's signed tokens.
-    pub(super) fn check_clocks(&self) -> Parsed<()> {
-        let place = |setting| self.settings.get(setting).copied();
-        match place("clock-offsets").max(place("users")) {
-            Some(line) if self.has_offsets() && self.plan.workload.users > 0 => {
-                let reason = "`clock-offsets` makes signed tokens of `users` invalid".to_owned();
-                Err(ParseError { line, reason })
-            }
-            _ => Ok(()),
-        }
-    }
-
     pub(super) fn check_combinations(&self) -> Parsed<()> {
-        let Plan { cluster, workload, .. } = &self.plan;
+        let cluster = &self.plan.cluster;
         let is_late = cluster.late_founder;
         let conflicts = [
             ("json", cluster.proxy == Some(Proxy::Grpc), "`proxy grpc` has no JSON gateway"),
-            (
-                "backups",
-                cluster.backups && workload.users > 0,
-                "`backups` cannot log in; remove `users`",
-            ),
             ("late-founder", is_late && cluster.discovery, "`discovery` has its own late founder"),
             (
                 "late-founder",
@@ -247,10 +229,6 @@ impl Parser {
             let reason = format!("this `{word}` cannot be combined with accidents of volumes");
             Err(ParseError { line, reason })
         })
-    }
-
-    fn has_offsets(&self) -> bool {
-        !self.plan.cluster.clock_offsets.is_zero()
     }
 
     /// An error for each step after the duration of the run, because everything is healed then.

@@ -272,10 +272,6 @@ fn invalid_cluster_settings_are_refused() {
             "line 3: an election timeout of 2s is less than 5 heartbeats of 500ms",
         ),
         ("election-timeout 1m", "line 2: an election timeout of 60s is more than 50s"),
-        (
-            "users 2\nclock-offsets 5m",
-            "line 3: `clock-offsets` makes signed tokens of `users` invalid",
-        ),
         ("heartbeat 0s", "line 2: 0s is less than 1ms"),
         ("pace 0s", "line 2: 0s is less than 1ms"),
         ("snapshot-count 0", "line 2: 0 is not between 1 and 1000000000"),

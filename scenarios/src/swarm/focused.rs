@@ -9,8 +9,8 @@ use sim::Streams;
 
 use super::episodes::{Episode, Episodes};
 use super::{
-    Schedule, companions, disk_calls, disk_loss, drills, mistakes, named_plan, preemption,
-    small_limits, source, sped_up, speeds, workload,
+    Schedule, disk_calls, disk_loss, drills, mistakes, named_plan, preemption, small_limits,
+    source, sped_up, speeds, workload,
 };
 use crate::dice::Dice;
 use crate::plan::{ClusterPlan, Drill, Plan, Step, Workload};
@@ -193,7 +193,6 @@ impl Draft {
         self.workload.pace = Duration::from_millis(*self.dice.pick(&[10, 30]));
         self.cluster.tls = self.dice.percent(8);
         self.perform(|episodes| episodes.wait(2));
-        companions::draw(self.dice.clone(), &mut self.cluster, &mut self.workload, &self.steps);
     }
 
     fn watches(&mut self) {

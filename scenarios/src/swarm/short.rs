@@ -1,4 +1,7 @@
-//! Draws short plans: few clients, few keys, tiny limits and dense faults.
+//! Draws short plans: a few seconds of dense faults, in which many features meet.
+//!
+//! Each feature is on or off independently of the others. A feature stays off only where the store or the harness
+//! cannot combine it with an earlier one.
 
 use std::time::Duration;
 
@@ -6,37 +9,86 @@ use sim::Streams;
 
 use super::episodes::Episodes;
 use super::{
-    SPEED_UP, Schedule, clock_offsets, companions, data_corruption, disk_calls, disk_loss, drills,
-    maintenance, misdirected_writes, mistakes, named_plan, small_limits, source, sped_up, speeds,
+    CLOCK_OFFSETS, SPEED_UP, Schedule, data_corruption, disk_calls, disk_loss, drills, maintenance,
+    misdirected_writes, mistakes, named_plan, preemption, small_limits, source, sped_up, speeds,
     workload,
 };
 use crate::dice::Dice;
-use crate::plan::{Action, ClusterPlan, Drill, Mistake, Plan, Workload};
+use crate::plan::{Action, ClusterPlan, Drill, Plan, Proxy, Step, Workload};
+use crate::step::MembershipChange;
 
 /// The growth check needs this many writes to notice a small leak. They are cheap only without replication.
 const MANY_OVERWRITES: u64 = 4_000;
 /// The ordinary clients of a short plan stay below this quota, and 100 large values exceed it.
 const QUOTA: u64 = 400_000;
 
+struct Draft {
+    cluster: ClusterPlan,
+    workload: Workload,
+}
+
+/// The name of a feature's random stream, its share of the plans in percent, and how it is turned on.
+type Feature = (&'static str, u64, fn(&mut Draft, &mut Dice));
+
+const ORDINARY_CLIENTS: Feature =
+    ("clients", 85, |it, dice| it.workload.clients = 1 + dice.index(3));
+const SIZES: Feature = ("sizes", 100, |it, dice| it.cluster.sizes = small_limits::sizes(dice));
+
+const CLIENTS: [Feature; 7] = [
+    ORDINARY_CLIENTS,
+    ("watchers", 85, |it, dice| it.workload.watchers = 1 + dice.index(2)),
+    ("slow watchers", 25, |it, dice| it.workload.slow_watchers = 1 + dice.index(3)),
+    ("users", 30, |it, dice| it.workload.users = dice.between(1..=2)),
+    ("holders", 35, |it, dice| it.workload.holders = 1 + dice.index(3)),
+    ("lockers", 25, |it, dice| it.workload.lockers = 1 + dice.index(3)),
+    ("electors", 25, |it, dice| it.workload.electors = 1 + dice.index(3)),
+];
+
+const MACHINES: [Feature; 4] = [
+    SIZES,
+    ("clock offsets", 25, |it, dice| it.cluster.clock_offsets = *dice.pick(&CLOCK_OFFSETS)),
+    ("tls", 15, |it, _| it.cluster.tls = true),
+    ("speeds", 15, Draft::slow_down),
+];
+
+const SETTINGS: [Feature; 12] = [
+    ("backlog", 20, |it, dice| it.cluster.sizes.pending_bytes = Some(*dice.pick(&[500, 5_000]))),
+    ("compaction", 25, |it, dice| it.cluster.auto_compaction = dice.millis(300..=3_000)),
+    ("checks", 25, |it, dice| it.cluster.corruption_checks = dice.millis(300..=2_000)),
+    ("quota", 20, |it, dice| {
+        (it.cluster.quota, it.cluster.auto_disarm) = (QUOTA, dice.percent(50));
+    }),
+    ("discovery", 15, |it, _| it.cluster.discovery = true),
+    ("late founder", 15, |it, _| {
+        it.cluster.late_founder = it.cluster.members >= 3 && !it.cluster.discovery;
+    }),
+    ("audit", 25, |it, _| it.cluster.audit = true),
+    ("backups", 25, |it, _| it.cluster.backups = true),
+    ("proxy", 30, Draft::add_proxy),
+    ("json", 25, |it, _| it.cluster.json = it.cluster.proxy != Some(Proxy::Grpc)),
+    ("deadline", 25, |it, dice| {
+        it.cluster.deadline = it.slack() + Duration::from_millis(*dice.pick(&[20, 300, 1_500]));
+    }),
+    ("ending", 45, Draft::add_ending),
+];
+
 pub(super) fn plan(streams: &Streams) -> Plan {
     let dice = |name| Dice::new(source(streams, name));
-    let mut workload = clients(&mut dice("short workload"));
-    let mut cluster = cluster(&mut dice("short cluster"), &workload);
-    // With tiny limits or slow disks, that many writes would take a minute of CPU time.
-    if cluster.overwrites < MANY_OVERWRITES {
-        cluster.sizes = small_limits::sizes(&mut dice("short sizes"));
-        rare_settings(&mut dice("short settings"), &mut cluster);
-        if dice("short slowness").percent(25) {
-            speeds::draw(dice("short speeds"), &mut cluster);
-            // Slow clusters skip the drills, so they run the check for a stable leader more often.
-            cluster.quick_end &= cluster.speeds.is_default() || dice("short slow end").percent(50);
-            // The episodes of a slow cluster last longer, and must not need more messages for that.
-            cluster.heartbeat = cluster.heartbeat.max(ClusterPlan::default().heartbeat);
-            workload.pace += Duration::from_millis(cluster.speeds.slack().as_millis() as u64 / 4);
+    let mut draft = Draft::new(&mut dice("short cluster"));
+    let features = match draft.cluster.overwrites {
+        0 => [&CLIENTS[..], &MACHINES, &SETTINGS].concat(),
+        // With watchers or slow disks, that many writes would take a minute of CPU time.
+        MANY_OVERWRITES => vec![ORDINARY_CLIENTS, SIZES],
+        // The growth check cannot tell a leak from audit logs, backups and history.
+        _ => [&CLIENTS[..], &MACHINES].concat(),
+    };
+    for (name, percent, turn_on) in features {
+        let mut dice = Dice::new(source(streams, &format!("short {name}")));
+        if dice.percent(percent) {
+            turn_on(&mut draft, &mut dice);
         }
-    } else {
-        (workload.watchers, workload.slow_watchers) = (0, 0);
     }
+    let Draft { mut cluster, mut workload } = draft;
     let (mut steps, duration) = Episodes::draw(dice("short episodes"), &cluster, &workload);
     if steps.iter().any(|step| matches!(step.action, Action::Burst { bytes: 1.., .. })) {
         // Watch responses above this size are split into fragments.
@@ -55,69 +107,83 @@ pub(super) fn plan(streams: &Streams) -> Plan {
     timed.extend(disk_calls::draw(dice("swarm calls"), stretched));
     timed.extend(maintenance::draw(dice("swarm upkeep"), members, stretched));
     steps.extend(timed.into_iter().map(sped_up));
-    steps.extend(super::preemption::draw(dice("swarm preemption"), duration));
-    companions::draw(dice("short companions"), &mut cluster, &mut workload, &steps);
-
+    steps.extend(preemption::draw(dice("swarm preemption"), duration));
+    // A proxy may never learn of new members, so one of its first endpoints must remain.
+    if steps.iter().filter(|step| removes_member(step)).count() >= members {
+        cluster.proxy = None;
+    }
     named_plan(cluster, workload, duration, steps)
 }
 
-fn cluster(dice: &mut Dice, workload: &Workload) -> ClusterPlan {
-    let members = [1, 3, 5][dice.weighted(&[14, 70, 16])];
-    let overwrites = match members {
-        1 if dice.percent(4) => MANY_OVERWRITES,
-        _ if dice.percent(2) => 200,
-        _ => 0,
-    };
-    let period = dice.millis(300..=3_000);
-    ClusterPlan {
-        members,
-        snapshot_count: if overwrites > 0 { 100 } else { *dice.pick(&[1, 8, 20, 20, 100]) },
-        election_timeout: Duration::from_millis(500),
-        auto_compaction: if dice.percent(15) && overwrites == 0 { period } else { Duration::ZERO },
-        clock_offsets: clock_offsets(dice, workload.users),
-        tls: dice.percent(3),
-        overwrites,
-        quick_end: dice.percent(90),
-        mistake: mistake(dice, members),
-        ..ClusterPlan::default()
-    }
+fn removes_member(step: &Step) -> bool {
+    matches!(
+        step.action,
+        Action::Membership(MembershipChange::Remove(_) | MembershipChange::Replace(_))
+    )
 }
 
-fn rare_settings(dice: &mut Dice, cluster: &mut ClusterPlan) {
-    cluster.sizes.pending_bytes = dice.percent(15).then(|| *dice.pick(&[500, 5_000]));
-    // The checks after a mistake and after overwrites expect the default settings.
-    if cluster.mistake.is_none() && cluster.overwrites == 0 {
-        drills::draw(dice, cluster);
-        cluster.discovery = dice.percent(3) && !cluster.tls;
-        cluster.quota = if dice.percent(6) { QUOTA } else { 0 };
-        let has_alarms = cluster.quota > 0 || cluster.drills.contains(&Drill::Alarm);
-        cluster.auto_disarm = has_alarms && dice.percent(50);
-        if dice.percent(15) {
-            cluster.corruption_checks = dice.millis(300..=2_000);
+impl Draft {
+    fn new(dice: &mut Dice) -> Self {
+        let members = [1, 3, 5][dice.weighted(&[14, 70, 16])];
+        let overwrites = match members {
+            1 if dice.percent(2) => MANY_OVERWRITES,
+            _ if dice.percent(1) => 200,
+            _ => 0,
+        };
+        let cluster = ClusterPlan {
+            members,
+            snapshot_count: if overwrites > 0 { 100 } else { *dice.pick(&[1, 8, 20, 20, 100]) },
+            election_timeout: Duration::from_millis(500),
+            overwrites,
+            quick_end: dice.percent(90),
+            ..ClusterPlan::default()
+        };
+        let workload = Workload {
+            clients: 0,
+            watchers: 0,
+            keys: *dice.pick(&[1, 2, 4, 4, 12, 40]),
+            pace: Duration::from_millis(*dice.pick(&[20, 50, 100, 100, 250])),
+            ..workload(dice)
+        };
+        Self { cluster, workload }
+    }
+
+    /// In whole milliseconds, which scripts can express.
+    fn slack(&self) -> Duration {
+        Duration::from_millis(self.cluster.speeds.slack().as_millis() as u64)
+    }
+
+    fn slow_down(&mut self, dice: &mut Dice) {
+        speeds::slow_down(dice, &mut self.cluster);
+        // Slow clusters have no drills, so they run the check for a stable leader more often.
+        self.cluster.quick_end &= dice.percent(50);
+        // The episodes of a slow cluster last longer, and must not need more messages for that.
+        self.cluster.heartbeat = self.cluster.heartbeat.max(ClusterPlan::default().heartbeat);
+        self.workload.pace += Duration::from_millis(self.slack().as_millis() as u64 / 4);
+    }
+
+    fn add_proxy(&mut self, dice: &mut Dice) {
+        self.cluster.proxy = Some(if dice.percent(30) { Proxy::Gateway } else { Proxy::Grpc });
+        // Only watchers of the same keys share a watch.
+        self.workload.watchers += dice.index(4);
+    }
+
+    /// Ends the run with a mistake or with drills. Neither can log in.
+    fn add_ending(&mut self, dice: &mut Dice) {
+        let cluster = &mut self.cluster;
+        if self.workload.users > 0 {
+            return;
         }
-    }
-}
-
-fn mistake(dice: &mut Dice, members: usize) -> Option<Mistake> {
-    dice.percent(if members == 1 { 40 } else { 22 })
-        .then(|| *dice.pick(mistakes::possible(members)))
-}
-
-fn clients(dice: &mut Dice) -> Workload {
-    let mut some = |percent, most| if dice.percent(percent) { 1 + dice.index(most) } else { 0 };
-    let (clients, watchers, slow_watchers) = (some(85, 3), some(85, 2), some(15, 3));
-    let users = some(12, 2) as u64;
-    let (holders, lockers, electors) = (some(30, 3), some(10, 3), some(8, 3));
-    Workload {
-        clients,
-        watchers,
-        slow_watchers,
-        users,
-        holders,
-        lockers,
-        electors,
-        keys: *dice.pick(&[1, 2, 4, 4, 12, 40]),
-        pace: Duration::from_millis(*dice.pick(&[20, 50, 100, 100, 250])),
-        ..workload(dice)
+        // The checks after a mistake expect these default settings.
+        let is_plain = cluster.quota == 0
+            && cluster.corruption_checks.is_zero()
+            && !cluster.discovery
+            && !cluster.late_founder;
+        if is_plain && dice.percent(45) {
+            cluster.mistake = Some(*dice.pick(mistakes::possible(cluster.members)));
+        } else if cluster.speeds.is_default() {
+            drills::draw(dice, cluster);
+            cluster.auto_disarm |= cluster.drills.contains(&Drill::Alarm) && dice.percent(50);
+        }
     }
 }

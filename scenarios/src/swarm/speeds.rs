@@ -19,19 +19,23 @@ const SLOW_FSYNC: Duration = Duration::from_millis(100);
 /// etcd's default heartbeat interval and election timeout.
 const DEFAULT_FLAGS: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(1));
 
-/// Makes one cluster in three slow. Usually all its members are slow, and sometimes only one member.
+/// Makes one cluster in three slow.
 pub(super) fn draw(mut dice: Dice, cluster: &mut ClusterPlan) {
-    if dice.below(3) > 0 {
-        return;
+    if dice.below(3) == 0 {
+        slow_down(&mut dice, cluster);
     }
+}
+
+/// Usually all members are slow, and sometimes only one.
+pub(super) fn slow_down(dice: &mut Dice, cluster: &mut ClusterPlan) {
     let what = dice.weighted(&[35, 35, 30]);
     let mut speeds = Speeds::default();
     if what != 1 {
-        speeds.round_trip = Some(range(&mut dice, &ROUND_TRIPS_US));
+        speeds.round_trip = Some(range(dice, &ROUND_TRIPS_US));
         speeds.bandwidth = dice.percent(25).then(|| *dice.pick(&BANDWIDTHS));
     }
     if what != 0 {
-        speeds.fsync = Some(range(&mut dice, &FSYNCS_US));
+        speeds.fsync = Some(range(dice, &FSYNCS_US));
     }
     if dice.percent(20) && cluster.members > 1 {
         speeds.slow_members.insert(1 + dice.index(cluster.members));

@@ -45,7 +45,6 @@ fn a_drill_that_cannot_be_done_is_inconclusive() {
 #[test]
 fn settings_that_cannot_work_together_are_refused() {
     for (settings, reason) in [
-        ("backups yes\nusers 1", "line 2: `backups` cannot log in"),
         ("late-founder yes\nmembers 2", "line 2: `late-founder` needs at least 3 members"),
         ("late-founder yes\ndiscovery yes", "line 2: `discovery` has its own late founder"),
     ] {

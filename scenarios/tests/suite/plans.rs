@@ -2,6 +2,8 @@
 //!
 //! After an intended change, `INSTA_UPDATE=always cargo test -p scenarios plans` accepts the new plans.
 
+use std::collections::BTreeSet;
+
 use scenarios::run::{Options, simulate};
 use scenarios::script::{parse, with_seed};
 use scenarios::swarm;
@@ -26,4 +28,66 @@ fn a_plan_that_was_shown_replays_its_seed() {
     assert_eq!(again.about, plan.about);
     let digest = |plan| simulate(plan, seed, &Options::default()).digest;
     assert_eq!(digest(&again), digest(&plan));
+}
+
+/// Each feature is the start of a line or of a step in a printed plan.
+const FEATURES: [&str; 28] = [
+    "users",
+    "holders",
+    "lockers",
+    "electors",
+    "slow-watchers",
+    "clock-offsets",
+    "tls",
+    "fsync",
+    "round-trip",
+    "chunk-rows",
+    "cache-bytes",
+    "pending-bytes",
+    "auto-compaction",
+    "corruption-checks",
+    "quota",
+    "discovery",
+    "audit",
+    "backups",
+    "proxy",
+    "json",
+    "deadline",
+    "self-repair",
+    "lose-disk",
+    "power-loss",
+    "pause",
+    "defragment",
+    "move-leader",
+    "compact",
+];
+
+#[test]
+fn all_pairs_and_most_triples_of_features_meet() {
+    let mut met = BTreeSet::new();
+    for seed in 0..2_000 {
+        let text = swarm::plan(seed).to_string();
+        let word = |line: &'_ str| {
+            let position = if line.starts_with("at ") { 2 } else { 0 };
+            FEATURES.into_iter().find(|it| line.split(' ').nth(position) == Some(it))
+        };
+        met.extend(triples(&Vec::from_iter(BTreeSet::from_iter(text.lines().filter_map(word)))));
+    }
+    let all = triples(&Vec::from_iter(BTreeSet::from(FEATURES)));
+    let (pairs, triples): (Vec<_>, Vec<_>) =
+        all.iter().partition(|[_, second, third]| second == third);
+    assert_eq!(Vec::from_iter(pairs.into_iter().filter(|it| !met.contains(*it))), [&[""; 3]; 0]);
+    let found = triples.iter().filter(|it| met.contains(**it)).count();
+    assert!(found * 10 >= triples.len() * 9, "only {found} of {} triples occur", triples.len());
+}
+
+/// A triple whose last two features are equal stands for a pair.
+fn triples(features: &[&'static str]) -> Vec<[&'static str; 3]> {
+    let mut triples = Vec::new();
+    for (at, first) in features.iter().enumerate() {
+        for (at, second) in features.iter().enumerate().skip(at + 1) {
+            triples.extend(features[at..].iter().map(|third| [*first, *second, *third]));
+        }
+    }
+    triples
 }

@@ -12,6 +12,7 @@ use detcd_backup_policy::{Backup, Job, Retention, Site};
 use detcd_node::grpc::Channel;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join, select};
+use jepsen_like::workload::Login;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use sim::cluster::ClientHost;
@@ -57,12 +58,14 @@ impl Backups {
     pub(crate) fn new(
         members: &Members,
         client: ClientHost,
+        login: Option<Login>,
         recorder: &Recorder,
         findings: &Findings,
     ) -> Self {
         let (members, recorder, findings) = (members.clone(), recorder.clone(), findings.clone());
         let (bucket, dice) = Default::default();
-        let site = SimulatedSite::new(&members, client.clone(), stored_changes::PERIOD);
+        let mut site = SimulatedSite::new(&members, client.clone(), stored_changes::PERIOD);
+        site.login = login;
         let changes =
             StoredChanges { site, recorder: recorder.clone(), findings: findings.clone() };
         Self { members, client, recorder, findings, bucket, dice, changes }
@@ -132,7 +135,7 @@ impl Backups {
     }
 
     async fn connect(&self, member: usize) -> Result<Client<Channel>, String> {
-        self.client.api(member, PATIENCE).await.map_err(|error| format!("{error:?}"))
+        self.changes.site.api(member).await
     }
 }
 

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use detcd_api::Client;
-use detcd_api::etcdserverpb::{RangeRequest, RangeResponse, SnapshotRequest};
+use detcd_api::etcdserverpb::{AuthenticateRequest, RangeRequest, RangeResponse, SnapshotRequest};
 use detcd_backup_policy::changes::*;
 use detcd_backup_policy::{Backup, Job, Retention, Site};
 use detcd_node::grpc::Channel;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, TryStreamExt};
+use jepsen_like::workload::Login;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use sim::cluster::ClientHost;
@@ -47,6 +48,8 @@ impl Stored {
 pub(crate) struct SimulatedSite {
     pub(crate) members: Members,
     pub(crate) client: ClientHost,
+    /// `None` without authentication.
+    pub(crate) login: Option<Login>,
     period: Duration,
     /// Decides the faults of the bucket. `None` if it has none.
     pub(crate) faults: Shared<Option<Dice>>,
@@ -58,8 +61,8 @@ pub(crate) struct SimulatedSite {
 
 impl SimulatedSite {
     pub(crate) fn new(members: &Members, client: ClientHost, period: Duration) -> Self {
-        let (faults, warnings, bucket, removed) = Default::default();
-        Self { members: members.clone(), client, period, faults, warnings, bucket, removed }
+        let (login, faults, warnings, bucket, removed) = Default::default();
+        Self { members: members.clone(), client, login, period, faults, warnings, bucket, removed }
     }
 
     pub(crate) fn keep_for(&self) -> Duration {
@@ -123,8 +126,18 @@ impl SimulatedSite {
         if fails { Err("the bucket fails".to_owned()) } else { Ok(()) }
     }
 
-    async fn api(&self, member: usize) -> Result<Client<Channel>, String> {
-        self.client.api(member, PATIENCE).await.map_err(|error| format!("{error:?}"))
+    pub(super) async fn api(&self, member: usize) -> Result<Client<Channel>, String> {
+        let connected = self.client.connect(member, PATIENCE).await;
+        let channel = connected.map_err(|error| format!("{error:?}"))?;
+        let client = |channel| Client::new(channel, http::Uri::from_static("http://member"));
+        let Some(name) = self.login.as_ref().map(Login::name) else { return Ok(client(channel)) };
+        let request = AuthenticateRequest { name: name.to_owned(), password: name.to_owned() };
+        let mut auth = client(channel.clone()).auth();
+        let login = auth.authenticate(request).boxed();
+        let answer = SimRuntime::timeout(PATIENCE + 2 * self.client.slack(), login).await;
+        let token = answer.map_err(|_| "no answer")?.map_err(text)?.into_inner().token;
+        let token = token.parse().expect("tokens are ASCII");
+        Ok(client(channel.with_header(Some((http::HeaderName::from_static("token"), token)))))
     }
 }
 

@@ -44,8 +44,13 @@ impl Run {
         }
         let backups = self.plan.cluster.backups.then(|| {
             let client = self.members.client("backup");
-            let backups =
-                Backups::new(&self.members, client.clone(), &self.recorder, &self.findings);
+            let backups = Backups::new(
+                &self.members,
+                client.clone(),
+                self.crew().login(),
+                &self.recorder,
+                &self.findings,
+            );
             tasks
                 .start(&Machine::new(client, &self.world), backups.clone().run(tasks.stop.clone()));
             backups
