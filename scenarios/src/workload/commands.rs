@@ -184,6 +184,14 @@ pub(crate) fn alarm_change(command: &[u8]) -> Option<((rpc::AlarmType, u64), boo
     Some(((alarm.alarm(), alarm.member_id), is_raised))
 }
 
+/// If the command publishes a member's name, returns the member's id.
+pub(crate) fn published_member(command: &[u8]) -> Option<u64> {
+    match peer::Command::decode(command).ok()?.command? {
+        Command::MemberAttributes(member) if !member.name.is_empty() => Some(member.id),
+        _ => None,
+    }
+}
+
 pub(crate) fn is_compaction(command: &[u8]) -> bool {
     peer::Command::decode(command)
         .is_ok_and(|it| matches!(it.command, Some(Command::Compaction(_))))

@@ -16,6 +16,7 @@ pub use jepsen_like::workload::{
 
 pub(crate) use self::commands::{
     alarm_change, automatic_compaction, commands, is_compaction, lease_change, proposed,
+    published_member,
 };
 pub(crate) use self::connection::{Connection, Protocol};
 pub use self::machine::Machine;

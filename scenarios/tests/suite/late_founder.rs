@@ -50,3 +50,22 @@ fn no_disk_is_lost_while_a_founder_has_not_joined() {
     assert!(!loses_disk("at 0s kill 3"));
     assert!(loses_disk(""), "member 3 has joined by then");
 }
+
+#[test]
+fn a_founder_that_is_damaged_before_it_has_published_its_name_rejoins_without_its_files() {
+    let script = "# An early loss.
+        round-trip 60ms..300ms
+        fsync 20ms..100ms
+        election-timeout 3s
+        self-repair yes
+        clients 0
+        duration 12s
+        at 0s remember leader as a
+        at 0s cut a from all
+        at 8s break-sector a files state
+        at 8s kill a";
+    let plan = parse("early-loss", script).unwrap_or_else(|error| panic!("{error}"));
+    let runs = Vec::from_iter((0..4).map(|seed| simulate(&plan, seed, &Options::default())));
+    runs.iter().for_each(|ran| assert_eq!(ran.findings, []));
+    assert!(runs.iter().flat_map(|ran| &ran.members).any(|member| member.has_lost_disk));
+}

@@ -10,6 +10,8 @@ use sim::cluster::Record;
 use super::liveness::Liveness;
 use crate::run::cluster::members::Members;
 use crate::run::faults::fault_log::{FaultRecord, Outage};
+use crate::run::faults::machine_faults::lose_disk;
+use crate::workload::published_member;
 
 const POLL: Duration = Duration::from_millis(100);
 
@@ -23,6 +25,9 @@ impl Liveness {
             waiting.retain(|it| {
                 !members.status(*it).is_removed() && members.cluster.look(*it, 0).is_none()
             });
+            if self.world.true_time() + self.limit / 2 >= deadline {
+                waiting.iter().for_each(|member| erase_if_unnamed(members, *member));
+            }
             waiting.iter().for_each(|member| members.processes.restart(*member));
             // A member stays down if it could not notice its loss.
             waiting.retain(|member| members.is_up(*member));
@@ -35,6 +40,20 @@ impl Liveness {
             }
             SimRuntime::sleep(POLL).await;
         }
+    }
+}
+
+/// Takes the damaged files of a member that has never published its name, as the manual advises. No leader can tell them
+/// from the files of an earlier cluster with the same flags.
+fn erase_if_unnamed(members: &Members, member: usize) {
+    let id = members.id(member);
+    let publishes = |record: &Record| matches!(&record.observation, Observation::Applied { command, .. } if published_member(command) == id);
+    if members.disks.is_damaged(member)
+        && !members.disks.is_lost(member)
+        && members.is_up(member)
+        && !members.cluster.observed().look_from(0, |records| records.iter().any(publishes))
+    {
+        lose_disk(members, member);
     }
 }
 
