@@ -92,11 +92,14 @@ impl Buffer {
         if data.is_empty() {
             return None;
         }
-        let frame = if data.len() > FRAME_BYTES_MAX {
-            data.drain(..FRAME_BYTES_MAX).collect()
+        let frame = if data.capacity() > FRAME_BYTES_MAX {
+            data.drain(..data.len().min(FRAME_BYTES_MAX)).collect()
         } else {
             Vec::from(std::mem::take(data))
         };
+        if data.is_empty() {
+            *data = VecDeque::new();
+        }
         charge.set(data.capacity());
         self.taken.notify_one();
         Some(frame.into())
