@@ -148,7 +148,7 @@ impl Draft {
         Self { cluster, workload }
     }
 
-    /// In whole milliseconds, which scripts can express.
+    /// The extra time for a slow cluster. It is rounded to milliseconds, so that the plan prints as a script.
     fn slack(&self) -> Duration {
         Duration::from_millis(self.cluster.speeds.slack().as_millis() as u64)
     }

@@ -108,7 +108,7 @@ impl Budget {
         }))
     }
 
-    /// Keeps `bytes` of the free memory from clients, in place of the earlier amount. A fixed budget ignores this.
+    /// Sets how much of the free memory the budget must leave unused. A fixed budget ignores this.
     pub fn set_aside(&self, bytes: usize) {
         self.0.pool.capacity.set_aside.store(bytes, Relaxed);
     }
@@ -137,7 +137,7 @@ impl Budget {
         )
     }
 
-    /// What clients hold, by name. All amounts are 0 once the clients have left.
+    /// The name and the amount of each resource that clients use. All amounts are 0 without clients.
     pub fn held(&self) -> [(&'static str, usize); 5] {
         let Shared { pool, writes, floods, reads, .. } = &*self.0;
         [

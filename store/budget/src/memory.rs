@@ -24,7 +24,7 @@ const RELEASE_TIME: Duration = Duration::from_secs(2);
 const SMALL_REQUEST_BYTES: usize = 16 << 10;
 /// Waiting requests must leave a part of the connection's window to the requests that are being read.
 const UNREAD_BYTES_MAX: usize = CONNECTION_WINDOW_BYTES as usize / 4 * 3;
-/// Two streams that are not served take up to this many windows.
+/// A connection may queue this many stream windows of requests, which is enough for two blocked streams.
 const MODEST_WINDOWS: usize = 6;
 /// A connection has stalled if it moves less than `STALL_BYTES` in this time.
 const STALL_TIME: Duration = Duration::from_secs(30);
@@ -71,7 +71,7 @@ impl Account {
         self.charge(Kind::Queued, 0)
     }
 
-    /// Makes the connection count as [stalled](Self::stalled) if such requests exceed its share.
+    /// Makes the connection count as [stalled](Self::stalled) if its queued requests exceed its share.
     pub fn check_queued(&self) {
         const KINDS: &[Kind] = &[Kind::Queued];
         let modest_bytes = MODEST_WINDOWS * self.stream_window_bytes() as usize;

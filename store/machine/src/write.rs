@@ -107,7 +107,7 @@ impl<'a> Write<'a> {
         }
     }
 
-    /// The allocator would keep the buffers that a list outgrows for a while.
+    /// Allocates the lists once. Growing them would need more memory, because the allocator frees old buffers late.
     fn reserve(&mut self, rows: usize) {
         self.effects.changes.reserve(rows + META_CHANGES);
         self.effects.events.reserve(rows);

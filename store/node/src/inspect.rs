@@ -53,7 +53,7 @@ pub struct View {
 }
 
 impl<R: Runtime> Inspector<R> {
-    /// What the member holds for clients and requests, by name. Empty on an idle member without clients.
+    /// The name and the amount of each resource that clients and requests use. Empty on an idle member without clients.
     pub fn held(&self) -> Vec<(&'static str, usize)> {
         let Counts { streams, synced, unsynced } = self.hub.counts();
         let watches = [("watch streams", streams), ("watchers", synced + unsynced)];

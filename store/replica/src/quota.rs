@@ -14,7 +14,7 @@ use crate::{Replica, Unavailable};
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The shortest time between two checks of a growing database.
 const GROWTH_PAUSE: Duration = Duration::from_millis(200);
-/// The same once the keys take an eighth of the memory limit, because long keys can grow the index very fast.
+/// Replaces `GROWTH_PAUSE` once the keys take an eighth of the memory limit. Long keys could fill the rest very fast.
 const LARGE_INDEX_PAUSE: Duration = Duration::from_millis(20);
 
 /// The memory that the stored keys take.
@@ -68,7 +68,7 @@ impl<R: Runtime> Replica<R> {
         }
     }
 
-    /// Also keeps the memory for the end of a lease from the clients.
+    /// Also takes the memory that the largest lease will need out of the clients' budget.
     fn measure_keys(&self) -> KeyMemory {
         let measure = |it: &Machine| (it.memory_bytes(), it.leases().revocation_bytes());
         let (index_bytes, revocation_bytes) = self.inner.state.with_machine(measure);

@@ -134,8 +134,8 @@ impl<R: Runtime> Admission<R> {
         (bytes > free).then_some((bytes, free))
     }
 
-    /// If the memory does not suffice for some branches of `command`, returns a command that is rejected in their
-    /// place, and the memory that they need.
+    /// If the memory does not suffice for some branches of `command`, returns a copy in which those branches fail. Also
+    /// returns the memory that they would need.
     pub(super) fn without_large_deletions(&self, command: &Command) -> Option<(Command, usize)> {
         let Command::Txn(txn) = command else { return None };
         let (bytes, free) = demand::is_large_txn(txn).then(|| self.excess_of_deletions(txn))??;

@@ -149,7 +149,7 @@ impl<R: Runtime> State<R> {
         &self.tickets
     }
 
-    /// What running requests hold, by name. All amounts are 0 on an idle member.
+    /// The name and the amount of each resource that running requests use. All amounts are 0 on an idle member.
     pub fn held(&self) -> [(&'static str, usize); 2] {
         let pins = self.pins.lock().expect("no panic happens while the lock is held").len();
         [("pinned revisions", pins), ("tickets of forwarded commands", self.tickets.count())]

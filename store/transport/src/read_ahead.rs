@@ -1,9 +1,10 @@
 //! Counts the requests that wait on a stream.
 //!
-//! h2 buffers up to a window for a stream that is not read, and hyper does not tell how much. So a task moves up to a
-//! window into a buffer of its own. Only if that fills, the stream is also charged for h2's window.
+//! h2 buffers a stream's unread requests up to its flow-control window, but hyper does not report their size. So a task
+//! copies them into a buffer whose size is charged. When that buffer holds a whole window, the task stops reading, and
+//! charges a second window for h2's buffer.
 //!
-//! Without room, the whole connection is closed. A stream that its client does not read could not be ended.
+//! If the budget has no room, the connection is closed. Ending only the stream would require its client to read it.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

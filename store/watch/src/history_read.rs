@@ -21,7 +21,7 @@ const RECHECK: Duration = Duration::from_millis(100);
 
 pub(super) enum Read {
     Batch(Batch, Charge),
-    /// The first revision has more than this many bytes, and no more fit into the memory.
+    /// The first revision is larger than this many bytes, which is all that the free memory allows.
     Exceeds(usize),
 }
 

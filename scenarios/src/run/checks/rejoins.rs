@@ -43,11 +43,14 @@ impl Liveness {
     }
 }
 
-/// Takes the damaged files of a member that has never published its name, as the manual advises. No leader can tell them
-/// from the files of an earlier cluster with the same flags.
+/// Erases the damaged disk of a member that has never published its name, as the manual advises. A leader cannot tell
+/// such files from those of an earlier cluster with the same flags.
 fn erase_if_unnamed(members: &Members, member: usize) {
     let id = members.id(member);
-    let publishes = |record: &Record| matches!(&record.observation, Observation::Applied { command, .. } if published_member(command) == id);
+    let publishes = |record: &Record| match &record.observation {
+        Observation::Applied { command, .. } => published_member(command) == id,
+        _ => false,
+    };
     if members.disks.is_damaged(member)
         && !members.disks.is_lost(member)
         && members.is_up(member)

@@ -21,13 +21,13 @@ const CALL_BYTES: usize = 8 << 10;
 const SMALL_BYTES: usize = 128 << 10;
 /// A member can send this much of a stream that the proxy does not read.
 pub(super) const WINDOW_BYTES: u32 = 1 << 20;
-/// The copies of a smaller response are not counted.
+/// The flow-control window of an `Observe`. It is smaller, because the responses are small.
+pub(super) const OBSERVE_WINDOW_BYTES: u32 = 64 << 10;
+/// The proxy needs up to this multiple of a response's size to decode and forward it.
+const COPIES: usize = 4;
+/// `COPIES` applies only to responses above this size.
 const LARGE_BYTES: usize = 1 << 20;
 const RECHECK: Duration = Duration::from_millis(50);
-/// The same for an `Observe`, whose responses are small.
-pub(super) const OBSERVE_WINDOW_BYTES: u32 = 64 << 10;
-/// A response is in memory at most this many times on its way to a client.
-const COPIES: usize = 4;
 
 /// The value of `--memory-budget-bytes`, or a member's default.
 pub(super) fn budget_bytes<R: Runtime>(memory_budget_bytes: usize) -> usize {
@@ -76,10 +76,10 @@ fn exceeds_memory<R: Runtime>(bytes: usize) -> bool {
         && R::free_memory().is_some_and(|free| free / (COPIES as u64) < bytes as u64)
 }
 
-/// A write cannot be repeated, so its response may exceed the budget too.
+/// The proxy cannot ask for the response to a write again, so it accepts one that exceeds the budget.
 pub(super) fn admit_written<R: Runtime>(account: &Account, bytes: usize) -> Result<Charge, Status> {
-    let is_large = bytes > CALL_BYTES && !exceeds_memory::<R>(bytes);
-    match is_large.then(|| account.admit_final_result(bytes)) {
+    let may_exceed_budget = bytes > CALL_BYTES && !exceeds_memory::<R>(bytes);
+    match may_exceed_budget.then(|| account.admit_final_result(bytes)) {
         Some(Ok(charge)) => Ok(charge),
         Some(Err(_)) | None => admit_result(account, bytes),
     }
