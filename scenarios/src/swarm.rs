@@ -262,6 +262,26 @@ mod tests {
     }
 
     #[test]
+    fn slow_machines_and_tiny_sizes_are_drawn_often() {
+        let plans: Vec<String> = (0..1_500).map(|seed| short_plan(seed).to_string()).collect();
+        let speeds = ["round-trip", "fsync", "bandwidth", "slow-members"];
+        let sizes = ["chunk-rows", "cache-bytes", "segment-bytes", "checkpoint-interval"];
+        for setting in speeds.into_iter().chain(sizes).chain([
+            "overwrites",
+            "tls",
+            "auto-compaction",
+            "proxy",
+            "json",
+            "deadline",
+            "audit",
+            "backups",
+        ]) {
+            let count = plans.iter().filter(|plan| plan.contains(&format!("\n{setting} "))).count();
+            assert!(count >= 10, "{count} of 1,500 short plans set {setting}");
+        }
+    }
+
+    #[test]
     fn a_plan_with_a_new_ending_is_a_script() {
         for seed in 0..300 {
             let dice = super::Dice::new(super::source(&sim::Streams::new(seed), "test"));
