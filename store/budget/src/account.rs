@@ -57,7 +57,8 @@ struct WaitingWrite<'a>(&'a Connection, usize);
 
 impl Drop for WaitingWrite<'_> {
     fn drop(&mut self) {
-        self.0.backlog_bytes.fetch_sub(self.1, SeqCst);
+        let backlog = self.0.backlog_bytes.fetch_sub(self.1, SeqCst);
+        assert!(backlog >= self.1, "a waiting write is part of the backlog");
         self.0.share.freed.notify_waiters();
     }
 }

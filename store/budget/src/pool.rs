@@ -243,6 +243,7 @@ impl Charge {
         let pool = &share.pool;
         let free = pool.capacity.bytes().max(capacity_min).saturating_sub(pool.used());
         let own = share.held(&[*kind]);
+        assert!(own >= self.counted(), "a charge is part of its connection's share");
         // Beside another connection's huge result, a connection still gets a third of the rest.
         let beside_others = free.saturating_sub(2 * own) / 3;
         self.counted()

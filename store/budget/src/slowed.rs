@@ -53,6 +53,7 @@ impl SlowedClients {
             self.0.remove(0);
         }
         self.0.push(Slowed { client: Arc::clone(client), reason, count: 1, last: now });
+        assert!(self.0.len() <= ENTRIES_MAX, "the list of slowed clients stays within its limit");
     }
 
     pub(crate) fn list(&mut self, now: Duration) -> Vec<Slowed> {

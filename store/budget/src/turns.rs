@@ -141,7 +141,8 @@ impl Drop for Ticket<'_> {
         let Some(place) = self.place else { return };
         let mut state = lock(&self.turns.state);
         // Work that has never run costs nothing.
-        self.clock.fetch_sub(self.cost, Relaxed);
+        let clock = self.clock.fetch_sub(self.cost, Relaxed);
+        assert!(clock >= self.cost, "a party gets back only the cost that it was charged");
         let was_called = state.waiting.remove(&place).is_none();
         drop(state);
         if was_called {

@@ -100,8 +100,10 @@ impl<I: Instant> ExpiryQueue<I> {
 
     pub(super) fn revoked(&mut self, id: i64) {
         if let Some(kept) = self.leases.remove(&id) {
-            kept.due_at.map(|at| self.due.remove(&(at, id)));
-            kept.checkpoint_at.map(|at| self.checkpoints.remove(&(at, id)));
+            let was_due = kept.due_at.map(|at| self.due.remove(&(at, id)));
+            assert!(was_due.unwrap_or(kept.ending), "a lease has a deadline until it is ending");
+            let was_listed = kept.checkpoint_at.map(|at| self.checkpoints.remove(&(at, id)));
+            assert_ne!(was_listed, Some(false), "a checkpoint is listed under its time");
         }
         self.assert_consistent();
     }
@@ -197,8 +199,13 @@ impl<I: Instant> ExpiryQueue<I> {
             else {
                 break;
             };
-            self.checkpoints.pop_first();
+            let listed_at = self.checkpoints.pop_first().map(|(at, _)| at);
             let kept = self.leases.get_mut(&id).expect("every lease in `checkpoints` is tracked");
+            assert!(
+                kept.checkpoint_at == listed_at,
+                "a lease is listed only for its next checkpoint"
+            );
+            assert!(!kept.checkpointing, "a lease has one checkpoint in progress at a time");
             kept.checkpoint_at = None;
             if kept.ending || kept.expires_at <= now {
                 continue;
@@ -209,6 +216,10 @@ impl<I: Instant> ExpiryQueue<I> {
             // A checkpoint is useful only if less than the full TTL remains. More can remain, because a new leader
             // extends all deadlines.
             if remaining_ttl < kept.ttl {
+                assert!(
+                    remaining_ttl > 0,
+                    "a checkpoint leaves time, because 0 means the full TTL"
+                );
                 kept.checkpointing = true;
                 checkpoints.push(LeaseCheckpoint { id, remaining_ttl });
             } else {

@@ -55,6 +55,7 @@ fn silent_members<R: Runtime>(replica: &Replica<R>, raft: &Raft<R>) -> Vec<Membe
 
 /// Does nothing unless the member waits for a repair.
 async fn repair<R: Runtime>(replica: &Replica<R>, member: &Member) -> Result<(), String> {
+    assert_ne!(member.id, replica.member_id(), "a leader never replaces its own data");
     let Some(waiting) = condition(replica, member).await.ok().filter(|it| it.token != 0) else {
         return Ok(());
     };

@@ -142,6 +142,7 @@ pub fn begin_copy(disk: &dyn Disk) -> io::Result<()> {
 }
 
 fn replace_files(disk: &dyn Disk, names: &BTreeSet<String>) -> io::Result<()> {
+    assert!(names.iter().all(|name| owns(name)), "a later change can remove every finding's file");
     names.iter().try_for_each(|name| disk.open(name, true).map(drop))?;
     for name in disk.list()?.iter().filter(|it| owns(it) && !names.contains(*it)) {
         disk.remove(name)?;
@@ -163,6 +164,8 @@ impl Evidence {
 
     /// Reads the findings from the data directory, which has the files `names`. Later findings are stored there.
     pub async fn load(&self, disk: Arc<dyn Disk>, names: &[String]) {
+        assert!(self.files.lock().await.is_none(), "the findings are loaded once");
+        assert_eq!(self.findings(), Findings::default(), "loading overwrites no finding");
         let findings = Findings::from_file_names(names);
         *self.files.lock().await = Some(Files { disk, names: Some(findings.file_names()) });
         *self.lock() = findings;
@@ -174,7 +177,13 @@ impl Evidence {
 
     /// Changes the findings in memory. [`Self::store`] makes the change durable.
     pub fn change<T>(&self, change: impl FnOnce(&mut Findings) -> T) -> T {
-        change(&mut self.lock())
+        let mut findings = self.lock();
+        let (wanted, was_copy) = (findings.checks_wanted, findings.is_copy);
+        let result = change(&mut findings);
+        assert!(findings.checks_wanted >= wanted, "a request for a check is never withdrawn");
+        let is_new_copy = findings.is_copy && !was_copy;
+        assert!(!is_new_copy || findings.checks_wanted > wanted, "a new copy needs a new check");
+        result
     }
 
     pub async fn store<R: Runtime>(&self) -> io::Result<()> {
@@ -183,6 +192,11 @@ impl Evidence {
         let Some(files) = files.as_mut().filter(|it| it.names.as_ref() != Some(&wanted)) else {
             return Ok(());
         };
+        assert_eq!(
+            Findings::from_file_names(&Vec::from_iter(wanted.clone())).file_names(),
+            wanted,
+            "a restart reads the findings that were stored"
+        );
         files.names = None;
         let (disk, names) = (Arc::clone(&files.disk), wanted.clone());
         R::blocking(move || replace_files(&*disk, &names)).await?;

@@ -55,6 +55,7 @@ impl<R: Runtime> Failover<R> {
     }
 
     async fn replace_if_dead(&self, leader: u64) {
+        assert_ne!(leader, self.leadership.member_id, "only a follower ends a leader's lease");
         let raft = &self.leadership.raft;
         let metrics = raft.server_metrics().borrow_watched().clone();
         if metrics.current_leader != Some(leader) || !self.refuses_connections(leader).await {

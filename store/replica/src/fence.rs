@@ -88,6 +88,7 @@ impl<R: Runtime> Replica<R> {
             }
         }
         parts.fence = fence;
+        assert_eq!(parts.signal.is_stopped(), parts.fence.is_some(), "the signal shows the fence");
     }
 
     pub fn set_excluded(&self, cause: Exclusion, is_excluded: bool) {
@@ -104,7 +105,11 @@ impl<R: Runtime> Replica<R> {
 
     /// Makes the member vote as if its log reached `floor`, and start no election.
     pub fn set_log_floor(&self, floor: Option<LogId>) {
-        self.change_part_in_raft(|parts| parts.log_floor = floor);
+        self.change_part_in_raft(|parts| {
+            let is_excluded = !parts.exclusions.is_empty();
+            assert!(floor.is_none() || is_excluded, "a floor is set before the member may vote");
+            parts.log_floor = floor;
+        });
     }
 
     pub(crate) fn is_excluded(&self) -> bool {
@@ -117,6 +122,11 @@ impl<R: Runtime> Replica<R> {
 
     fn change_part_in_raft(&self, change: impl FnOnce(&mut Parts)) {
         let mut parts = self.fencing();
+        assert_eq!(
+            self.is_excluded(),
+            !parts.exclusions.is_empty(),
+            "the flag shows the exclusions"
+        );
         change(&mut parts);
         self.inner.fencing.is_excluded.store(!parts.exclusions.is_empty(), SeqCst);
         let may_campaign = parts.exclusions.is_empty() && parts.log_floor.is_none();

@@ -60,6 +60,7 @@ impl ForwardStream {
         });
         let Ok(replies) = client.forward_many(queued).await else { return };
         let open = Open { leader, requests, waiting: Arc::clone(&waiting), last_id: 0 };
+        assert!(lock(&self.open).is_none(), "a stream is closed before the next one opens");
         *lock(&self.open) = Some(open);
         // The task outlives a leader change, because the former leader still answers the commands that it has received.
         _ = R::spawn(deliver(replies.into_inner(), waiting)).await;
@@ -71,6 +72,7 @@ impl ForwardStream {
 
     /// Queues the request. `None` means that the stream will never send it.
     pub(super) fn try_send(&self, request: &ForwardRequest) -> Option<Sent> {
+        assert!(request.command.len() <= COMMAND_BYTES_MAX, "only small commands share the stream");
         let mut open = lock(&self.open);
         let Some(open) = open.as_mut().filter(|open| open.leader == request.recipient) else {
             self.wanted.notify_one();
@@ -79,7 +81,8 @@ impl ForwardStream {
         let place = open.requests.try_reserve().ok()?;
         open.last_id += 1;
         let (id, (sender, reply)) = (open.last_id, oneshot::channel());
-        lock(&open.waiting).as_mut()?.insert(id, sender);
+        let earlier = lock(&open.waiting).as_mut()?.insert(id, sender);
+        assert!(earlier.is_none(), "each command of a stream has its own id");
         place.send(ForwardRequest { id, ..request.clone() });
         Some(Sent { id, reply, waiting: Arc::clone(&open.waiting) })
     }
@@ -105,6 +108,7 @@ async fn deliver(mut replies: Streaming<ForwardReply>, waiting: Waiting) {
             _ = sender.send(reply);
         }
     }
+    assert!(lock(&waiting).is_some(), "only the task that delivers the replies ends a stream");
     *lock(&waiting) = None;
 }
 

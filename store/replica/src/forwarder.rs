@@ -71,6 +71,7 @@ impl<R: Runtime> Forwarder<R> {
         leader: u64,
         purpose: Purpose,
     ) -> Result<PeerClient<Channel>, LeaderError> {
+        assert_ne!(leader, self.leadership.member_id, "a member never forwards to itself");
         let node = self.leadership.node(leader).ok_or(LeaderError::NotLeader)?;
         let client = self.peers.client(leader, &node, purpose).await;
         client.map_err(|_unreachable| LeaderError::NotLeader)

@@ -29,6 +29,7 @@ impl Leaderless {
     }
 
     fn renew(&self) {
+        assert!(self.signal().is_stopped(), "a signal wakes its streams before it is replaced");
         *self.signal.lock().unwrap_or_else(PoisonError::into_inner) = Stop::default();
     }
 

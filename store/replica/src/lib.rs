@@ -152,6 +152,11 @@ impl<R: Runtime> Replica<R> {
     ) -> Self {
         let (cluster_id, member_id) = ids;
         assert_eq!(cluster_id, peers.cluster_id(), "the peers belong to this member's cluster");
+        assert_eq!(
+            member_id,
+            raft.server_metrics().borrow_watched().id,
+            "Raft has this member's id"
+        );
         let (local, meter) = (lessor.local().clone(), ReplicaMeter::default());
         let reconfigurer =
             Reconfigurer::new(raft.clone(), local.clone(), peers.clone(), state.clone(), &config);

@@ -64,6 +64,7 @@ async fn propose_lineage<R: Runtime>(replica: &Replica<R>, random: u64) -> Resul
     if known.is_empty() {
         known = source_of_peers(replica).await.unwrap_or_default();
     }
+    assert!(!known.is_founded(), "only a forced recovery extends a founded lineage");
     let command = Command::SetMember(known.extended(random).to_attributes());
     let proposal = Proposal::new(&Requester::Member, &command);
     replica.inner.lessor.local().propose_in_term(proposal, read.leader_id.term).await.map(drop)

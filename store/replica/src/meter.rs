@@ -65,6 +65,7 @@ impl<'a> Pending<'a> {
 
 impl Drop for Pending<'_> {
     fn drop(&mut self) {
+        assert!(self.meter.pending.get() > 0, "a proposal is pending until it ends");
         self.meter.pending.dec();
         if !self.is_done {
             self.meter.failed.inc();

@@ -135,6 +135,7 @@ impl<R: Runtime> Prober<R> {
         &self,
         id: u64,
     ) -> Option<Result<Response<peer::ProgressReply>, Status>> {
+        assert_ne!(id, self.leadership.member_id, "a member never probes itself");
         let mut client =
             self.peers.client(id, &self.leadership.node(id)?, Purpose::Control).await.ok()?;
         let request = peer::ProgressRequest { cluster_id: self.peers.cluster_id(), recipient: id };

@@ -44,6 +44,8 @@ impl<R: Runtime> Proposals<R> {
         let proposed = R::timeout(limit, proposing).await.map_err(|_elapsed| {
             if is_sent.load(Relaxed) { Unavailable::Timeout } else { Unavailable::NoLeader }
         })??;
+        assert!(is_sent.load(Relaxed), "an executed command counts as sent");
+        assert!(proposed.0 <= self.state.applied_index(), "a command is applied before its answer");
         pending.done();
         timed.succeeded();
         Ok(proposed)
@@ -128,7 +130,13 @@ impl<R: Runtime> Proposals<R> {
         loop {
             let has_ended = self.has_ended(term);
             match ticket.take() {
-                Some((index, answer)) => return Ok(Reply { index, answer: Some(answer) }),
+                Some((index, answer)) => {
+                    assert!(
+                        index <= self.state.applied_index(),
+                        "only applied entries answer tickets"
+                    );
+                    return Ok(Reply { index, answer: Some(answer) });
+                }
                 None if has_ended => return Err(LeaderError::LeadershipLost),
                 None => R::sleep(TERM_POLL).await,
             }

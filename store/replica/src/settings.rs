@@ -20,6 +20,13 @@ impl Settings {
     }
 
     pub fn replace(&self, config: Config) {
+        let fixed =
+            |it: &Config| (it.name.clone(), it.heartbeat_interval_ms, it.election_timeout());
+        assert_eq!(
+            fixed(&config),
+            fixed(&self.current()),
+            "a reload keeps the name and the timers"
+        );
         *self.current.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(config);
         self.replaced.notify_waiters();
     }

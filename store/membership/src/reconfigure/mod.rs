@@ -120,7 +120,8 @@ impl<R: Runtime> Reconfigurer<R> {
         // The change runs in its own task, so that joint consensus completes even if the request is cancelled.
         let changing = R::spawn(async move {
             let changed = this.change_in_turn(&change).await;
-            this.waiting.fetch_sub(1, Ordering::Relaxed);
+            let waiting = this.waiting.fetch_sub(1, Ordering::Relaxed);
+            assert!(waiting > 0, "a change is counted until it ends");
             changed
         });
         changing.await.unwrap_or(Err(ChangeError::Local(LeaderError::Stopped)))
@@ -143,6 +144,7 @@ impl<R: Runtime> Reconfigurer<R> {
 
     /// Probes all members that may be connected, and records which of them respond.
     async fn probe_members(&self) -> Result<(), LeaderError> {
+        assert!(self.turn.try_lock().is_err(), "only the change that has the turn probes members");
         self.note_contacts();
         let stored = self.raft.server_metrics().borrow_watched().membership_config.clone();
         let members = stored.nodes().map(|(id, _)| *id);

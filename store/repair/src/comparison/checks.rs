@@ -73,6 +73,9 @@ impl<R: Runtime> Comparison<R> {
             let wanted = replica.evidence().findings().checks_wanted;
             let check = Command::check(R::random_u64());
             let (index, _) = replica.propose_indexed(Requester::Member, check).await.ok()?;
+            let last = *self.checks.lock();
+            assert!(index > last.index, "a check follows the previous one in the log");
+            assert!(wanted >= last.wanted, "a check covers the requests of the previous one");
             *self.checks.lock() = Proposed { wanted, index };
             replica.evidence().suspect();
         }

@@ -231,6 +231,14 @@ impl<R: Runtime> Comparison<R> {
             let mut former: BTreeMap<_, _> =
                 findings.disputes.extract_if(.., is_former_peer).collect();
             let mut verdict = verdict::decide(own, &survey.opinions, findings);
+            assert!(
+                !(verdict.is_confirmed && verdict.is_outvoted),
+                "only one state has a majority"
+            );
+            assert!(
+                verdict.is_fenced || !verdict.is_excluded,
+                "another history also fences a member"
+            );
             let is_accused = !verdict.is_confirmed && survey.accusers().next().is_some();
             verdict.is_fenced |= !former.is_empty() || is_accused;
             findings.disputes.append(&mut former);

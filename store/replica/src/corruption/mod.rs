@@ -24,6 +24,7 @@ impl<R: Runtime> Checker<R> {
     fn with_own(&self, answer: Option<HashAnswer>, mut peers: Vec<PeerHash>) -> Vec<PeerHash> {
         let member_id = self.replica.member_id();
         let is_voter = self.replica.members().iter().any(|it| it.id == member_id && !it.is_learner);
+        assert!(peers.iter().all(|it| it.member_id != member_id), "this member's hash counts once");
         peers.push(PeerHash { member_id, is_voter, answer });
         peers
     }

@@ -97,6 +97,8 @@ impl<R: Runtime> Admission<R> {
         sender: u64,
         envelope: Envelope,
     ) -> Result<(), Refusal> {
+        let addressed = (envelope.cluster_id, envelope.recipient);
+        assert_eq!(addressed, (self.cluster_id, self.member_id), "only calls to this member count");
         // The index is read first, so that the history is at least as new.
         let applied = member.replica.state().applied_index();
         let history = member.replica.state().cluster_history();

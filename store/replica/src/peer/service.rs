@@ -221,6 +221,8 @@ impl<R: Runtime> PeerService<R> {
         };
         let reply = match proposed {
             Ok(reply) => {
+                let applied = replica.state.applied_index();
+                assert!(reply.index <= applied, "the leader applies a command before it replies");
                 let answer = reply.answer.ok_or_else(|| missing("a command's answer"))?;
                 peer::ForwardReply {
                     id: request.id,
