@@ -1,0 +1,93 @@
+//! Which votes a member grants, and which responses elect it.
+
+use detcd_api::peer::{Vote, VoteRequest, VoteResponse};
+use detcd_node::raft::plausibility::NUMBER_MAX;
+use prost::Message;
+
+use crate::fixture::{PATIENCE, simulate, wait, within};
+use crate::scripted_peer::{STRANGER, ScriptedPeer, answer_as, unanswered};
+
+#[test]
+fn a_member_without_entries_remembers_its_vote_and_that_it_has_known_a_leader() {
+    simulate(0..8, async |fixture, dice| {
+        fixture.kill(3);
+        assert!(within(PATIENCE, async || fixture.has_data(1)).await);
+        fixture.lose_disk(2);
+        wait(2_000).await;
+        let mut peer = ScriptedPeer::new(fixture, 1, 0);
+        // The founders do not reach this term by themselves.
+        let mut held = Vote { term: 4, node_id: 0, committed: true };
+        let mut knows_leader = fixture.state(1).has_known_leader;
+        for step in 0..*dice.pick(&[6, 20]) {
+            let is_new_term = step == 0 || dice.percent(50);
+            let (term, committed) =
+                (held.term + u64::from(is_new_term), step >= 6 && dice.percent(35));
+            let other = fixture.id(2 + dice.index(2));
+            let node_id = if committed && !is_new_term { held.node_id } else { other };
+            peer.vote = Vote { term, node_id, committed };
+            let is_accepted = is_new_term || peer.vote == held || committed;
+            match committed {
+                true => peer.send("Append", Some(peer.vote)).await.unwrap(),
+                false => {
+                    assert_eq!(peer.gets_vote(term).await, is_accepted, "{held:?}")
+                }
+            }
+            held = if is_accepted { peer.vote } else { held };
+            knows_leader |= committed;
+            if dice.percent(40) {
+                // Only a heartbeat does not wait for the disk.
+                wait(100 * u64::from(committed)).await;
+                fixture.power_loss(1);
+                fixture.restart(1);
+            }
+            wait(20).await;
+            peer.await_start().await;
+            let told = peer.describe().await;
+            assert_eq!((told.established, told.term), (knows_leader, held.term), "{held:?}");
+        }
+        // A leader proves that the cluster exists, so member 2 must not found it again.
+        fixture.restart(2);
+        assert_eq!(within(2_000, async || fixture.has_data(2)).await, !knows_leader);
+    });
+}
+
+/// Makes the vote in a response from the candidate's vote, and tells whether it is granted.
+type Ballot = fn(Vote) -> (Option<Vote>, bool);
+
+const USELESS: [Ballot; 5] = [
+    |vote| (Some(Vote { node_id: STRANGER, ..vote }), false),
+    |_| (None, true),
+    |vote| (Some(Vote { term: vote.term + 1_000, ..vote }), true),
+    |vote| (Some(Vote { term: vote.term + 1_000, ..vote }), false),
+    |_| (Some(Vote { term: NUMBER_MAX, node_id: STRANGER, committed: false }), false),
+];
+
+#[test]
+fn only_a_valid_response_elects_a_candidate() {
+    simulate(0..2, async |fixture, _| {
+        fixture.settle().await;
+        [1, 2].into_iter().for_each(|member| fixture.kill(member));
+        let ballot = answer_as(fixture, 3, USELESS[0], |ballot, method, request| {
+            let asked = VoteRequest::decode(request).unwrap_or_default();
+            let (vote, granted) = match method {
+                "PreVote" => (asked.vote.map(|it| Vote { term: it.term - 1, ..it }), true),
+                "Vote" => ballot(asked.vote.unwrap()),
+                _ => return unanswered(),
+            };
+            Ok(VoteResponse { vote, last_log_id: asked.last_log_id, granted }.encode_to_vec())
+        });
+        fixture.restart(1);
+        let elections = fixture.observed().elections();
+        for (case, useless) in USELESS.into_iter().enumerate() {
+            let term = fixture.state(1).term;
+            *ballot.lock().unwrap() = useless;
+            wait(2_000).await;
+            assert_eq!(fixture.observed().elections(), elections, "case {case}");
+            assert!((term + 1..term + 1_000).contains(&fixture.state(1).term), "case {case}");
+        }
+        *ballot.lock().unwrap() = |vote| (Some(vote), true);
+        assert!(within(PATIENCE, async || fixture.state(1).is_leader).await);
+        wait(1_200).await;
+        assert_eq!(fixture.status(1).await.leader, 0, "nobody has followed the leader");
+    });
+}
