@@ -34,6 +34,7 @@ struct State {
     operations: u64,
     syncs: u64,
     lose_power_at: Option<u64>,
+    fail_at: Option<u64>,
     fail_sync_at: Option<u64>,
     /// How many reads still return correct data before one read returns only zeros. `None` disables this fault.
     good_reads: Option<u64>,
@@ -171,6 +172,11 @@ impl TestDisk {
         self.state().lose_power_at = Some(operation);
     }
 
+    /// Makes only the disk operation with this number fail, without an effect.
+    pub fn fail_at(&self, operation: u64) {
+        self.state().fail_at = Some(operation);
+    }
+
     /// Makes the file sync with this number fail. A power loss then removes the data that this sync should have saved,
     /// even if a later sync succeeds.
     pub fn fail_sync_at(&self, sync: u64) {
@@ -214,7 +220,7 @@ impl TestDisk {
         }
         state.life += 1;
         (state.lose_power_at, state.fail_sync_at, state.hold_syncs) = (None, None, false);
-        state.capacity = None;
+        (state.fail_at, state.capacity) = (None, None);
         state.operations = 0;
         state.syncs = 0;
         self.platter.released.notify_all();
@@ -269,6 +275,9 @@ impl TestDisk {
         state.operations += 1;
         if state.life != self.life || state.lose_power_at.is_some_and(|at| operation >= at) {
             return Err(io::Error::other("the power is gone"));
+        }
+        if state.fail_at == Some(operation) {
+            return Err(io::Error::other("the disk is broken"));
         }
         Ok(state)
     }

@@ -16,6 +16,7 @@ use detcd_auth::{KeyError, Owner, TokenError, Tokens};
 use detcd_config::{AuthToken, Config, JwtOptions};
 use detcd_machine::Requester;
 use detcd_runtime::tokio::TokioRuntime;
+use serde_json::{Value, json};
 
 fn file(name: &str) -> Vec<u8> {
     if name.is_empty() {
@@ -86,14 +87,13 @@ fn g80_the_claims_have_etcds_names() {
     let tokens = tokens("HS256", "", "hmac.key").unwrap();
     let token = tokens.issued("", 7, "alice", 3).unwrap();
     let parts: Vec<&str> = token.split('.').collect();
-    let json = |part: &str| -> serde_json::Value {
-        serde_json::from_slice(&BASE64.decode(part).unwrap()).unwrap()
-    };
-    assert_eq!(json(parts[0]), serde_json::json!({ "alg": "HS256", "typ": "JWT" }));
+    let json =
+        |part: &str| -> Value { serde_json::from_slice(&BASE64.decode(part).unwrap()).unwrap() };
+    assert_eq!(json(parts[0]), json!({ "alg": "HS256", "typ": "JWT" }));
     let mut claims = json(parts[1]);
     let ends = claims.as_object_mut().unwrap().remove("exp").unwrap();
     assert!(ends.is_u64(), "{ends}");
-    assert_eq!(claims, serde_json::json!({ "username": "alice", "revision": 3 }));
+    assert_eq!(claims, json!({ "username": "alice", "revision": 3 }));
 }
 
 #[test]
@@ -111,15 +111,35 @@ fn g80_tokens_of_a_real_etcd_are_accepted() {
     assert_eq!(count, 6);
 }
 
+/// Signs with HS256 and `hmac.key`, whatever `method` says.
+fn forge(method: &str, claims: &Value) -> String {
+    let key = hmac::Key::new(hmac::HMAC_SHA256, &file("hmac.key"));
+    let signed =
+        [&json!({ "alg": method }), claims].map(|it| BASE64.encode(it.to_string())).join(".");
+    format!("{signed}.{}", BASE64.encode(hmac::sign(&key, signed.as_bytes())))
+}
+
 #[test]
 fn g80_numeric_claims_may_be_floats() {
-    let tokens = tokens("HS256", "", "hmac.key").unwrap();
-    let key = hmac::Key::new(hmac::HMAC_SHA256, &file("hmac.key"));
-    let claims = serde_json::json!({ "username": "alice", "revision": 3.0, "exp": 4948874252.5 });
-    let signed =
-        [r#"{"alg":"HS256"}"#, &claims.to_string()].map(|part| BASE64.encode(part)).join(".");
-    let token = format!("{signed}.{}", BASE64.encode(hmac::sign(&key, signed.as_bytes())));
-    assert_eq!(owner(&tokens, &token), alice(3));
+    let claims = json!({ "username": "alice", "revision": 3.0, "exp": 4948874252.5 });
+    assert_eq!(
+        owner(&tokens("HS256", "", "hmac.key").unwrap(), &forge("HS256", &claims)),
+        alice(3)
+    );
+}
+
+#[test]
+fn a_token_needs_the_configured_method_its_signature_and_a_current_lifetime() {
+    let claims = json!({ "username": "alice", "revision": 3 });
+    for (method, public, private) in METHODS {
+        let tokens = tokens(method, public, private).unwrap();
+        assert_eq!(owner(&tokens, &forge(method, &claims)) != Owner::Nobody, method == "HS256");
+        assert_eq!(owner(&tokens, &forge("none", &claims)), Owner::Nobody, "{method}");
+    }
+    for (claim, time) in [("exp", 1), ("nbf", u64::MAX / 2)] {
+        let token = forge("HS256", &json!({ "username": "alice", "revision": 3, claim: time }));
+        assert_eq!(owner(&tokens("HS256", "", "hmac.key").unwrap(), &token), Owner::Nobody);
+    }
 }
 
 #[test]

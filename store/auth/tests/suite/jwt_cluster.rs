@@ -1,12 +1,11 @@
-//! JWTs in a cluster: every member accepts a token, even after a restart, until the token expires or the auth revision
-//! changes (G80, G81; E41, E43).
+//! How long the members of a cluster accept a token (G80, G81; E41, E43).
 
 use std::time::Duration;
 
 use detcd_api::Client;
 use detcd_api::etcdserverpb::{
-    AuthEnableRequest, AuthRoleAddRequest, AuthUserAddRequest, AuthUserGrantRoleRequest,
-    AuthenticateRequest, PutRequest,
+    AuthEnableRequest, AuthRoleAddRequest, AuthUserAddRequest, AuthUserChangePasswordRequest,
+    AuthUserGrantRoleRequest, AuthenticateRequest, PutRequest,
 };
 use detcd_config::{AuthToken, Config, JwtOptions};
 use detcd_transport::Channel;
@@ -99,5 +98,34 @@ fn g80_every_member_accepts_a_jwt_until_it_expires_or_the_auth_revision_changes(
             let ended = put(&host, member, &token).await.expect_err("it has ended");
             assert_eq!(ended.message(), "etcdserver: invalid auth token");
         }
+    });
+}
+
+#[test]
+fn a_member_that_misses_a_new_password_refuses_the_old_simple_token_after_a_snapshot() {
+    let short_log = Config { snapshot_count: 4, snapshot_catchup_entries: 1, ..Config::default() };
+    let member = Config { bcrypt_cost: 4, ..short_log };
+    run_client(1, ClusterConfig { member, ..Default::default() }, async |cluster, host| {
+        enable(&host).await;
+        let leader = cluster.leader().unwrap();
+        let (old, follower) = (login(&host, leader).await, leader % 3 + 1);
+        put(&host, follower, &old).await.unwrap();
+        cluster.isolate(follower);
+        // The leader's stream to the follower times out on this put, so it cannot deliver later entries.
+        put(&host, leader, &old).await.unwrap();
+        R::sleep(5 * SECOND).await;
+        let (name, password) = (ROOT.into(), ROOT.into());
+        let change = AuthUserChangePasswordRequest { name, password, ..Default::default() };
+        client(&host, leader).await.auth().user_change_password(with(&old, change)).await.unwrap();
+        let new = login(&host, leader).await;
+        for _ in 0..80 {
+            put(&host, leader, &new).await.unwrap();
+        }
+        R::sleep(3 * SECOND).await;
+        cluster.heal_all();
+        R::sleep(10 * SECOND).await;
+        assert_eq!(cluster.observed().status(follower).snapshots_installed, 1);
+        let refusal = put(&host, follower, &old).await.unwrap_err();
+        assert_eq!(refusal.message(), "etcdserver: invalid auth token");
     });
 }

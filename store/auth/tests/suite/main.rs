@@ -4,3 +4,4 @@
 
 mod jwt;
 mod jwt_cluster;
+mod secrets;

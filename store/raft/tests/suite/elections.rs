@@ -75,3 +75,20 @@ fn k13_the_first_election_begins_long_before_an_election_timeout() {
         assert!(cluster.members().any(|member| cluster.observed().status(member).term > 0));
     });
 }
+
+#[test]
+fn only_the_newest_leader_counts_as_contact_and_refutes_a_suspicion() {
+    run(1, || async {
+        let contact = detcd_raft::LeaderContact::<SimRuntime>::default();
+        let limit = Duration::from_millis(150);
+        let state = || (contact.is_heard_within(limit), contact.is_suspicion_refuted());
+        contact.heard(2);
+        contact.suspect(2);
+        assert_eq!(state(), (true, false));
+        for (term, expected) in [(1, (false, false)), (2, (true, true)), (3, (true, false))] {
+            SimRuntime::sleep(2 * limit).await;
+            contact.heard(term);
+            assert_eq!(state(), expected, "after a message of term {term}");
+        }
+    });
+}

@@ -1,5 +1,7 @@
-//! Tests of elections, the log and snapshots in a simulated cluster.
+//! Tests of elections, the log, snapshots and the checks of messages.
 
+mod data_formats;
 mod elections;
 mod log_store;
+mod messages;
 mod snapshots;

@@ -5,10 +5,12 @@ use std::pin::pin;
 use detcd_machine::{Change, Revision};
 use detcd_runtime::tokio::TokioRuntime;
 use detcd_storage::{ChunkSize, Error, Storage};
-use detcd_testing::disk::TestDisk;
+use detcd_testing::disk::{HeldSyncs, TestDisk};
 use detcd_testing::rng::Rng;
 use detcd_testing::task::run;
+use futures_util::FutureExt;
 
+use super::install::{install, snapshot_of};
 use super::model::{Model, Step, history_with_compaction, large_history, stage, steps_to};
 use super::world::{Member, member_with, open};
 
@@ -170,6 +172,23 @@ async fn a_snapshot_installed_during_defragmentation_is_kept() {
         assert_eq!(Model::of(&member.storage).await, history[399].after);
         member.assert_tidy(&disk);
     }
+}
+
+#[tokio::test]
+async fn a_finished_copy_is_dropped_if_a_snapshot_has_replaced_its_segments() {
+    let (history, disk) = (history_with_compaction(&mut Rng(58), 40), TestDisk::new());
+    let member = fragmented(&disk, &history[..30]).await;
+    let mut defragmenting = pin!(member.storage.defragment());
+    let held = HeldSyncs::of(&disk);
+    while disk.syncs_held() == 0 {
+        assert!(defragmenting.as_mut().now_or_never().is_none());
+        tokio::task::yield_now().await;
+    }
+    drop(held);
+    install(&member.storage, snapshot_of(&history, 5_000).await).await.unwrap();
+    defragmenting.await.unwrap();
+    member.storage.stop().await;
+    open(&disk).await.unwrap().assert_recovered(history.last().unwrap()).await;
 }
 
 #[test]

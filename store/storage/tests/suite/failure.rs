@@ -3,15 +3,22 @@
 use std::sync::Arc;
 
 use detcd_machine::Revision;
+use detcd_runtime::Disk;
 use detcd_runtime::tokio::TokioRuntime;
-use detcd_storage::{Error, Identity, Storage};
+use detcd_storage::{Error, Format, Identity, Storage};
 use detcd_testing::disk::TestDisk;
 use detcd_testing::rng::Rng;
 use detcd_testing::task::run;
+use futures_util::FutureExt;
 use openraft_rt::{AsyncRuntime, Watch};
 
-use super::model::{Model, history, stage};
-use super::world::{IDENTITY, OPTIONS, disk_with, files_of, member_with, open, open_beside};
+use super::install::snapshot_of;
+use super::lost_write::backup;
+use super::model::{Model, history, large_history, stage};
+use super::reads::Stored;
+use super::world::{
+    IDENTITY, Member, OPTIONS, disk_with, files_of, member_with, open, open_beside,
+};
 
 #[tokio::test]
 async fn a_failed_sync_is_fatal_and_not_retried() {
@@ -159,5 +166,73 @@ async fn a_copy_that_lacks_a_file_is_refused_and_left_alone() {
         let error = open_as(&copy, IDENTITY).await.to_string();
         assert!(error.contains(&name) && error.contains("is missing"), "{error}");
         assert!(files_of(&copy) == files);
+    }
+}
+
+const READS: [&str; 10] = [
+    "fetch", "read", "values", "packed", "scan", "replay", "backup", "snapshot", "convert", "scrub",
+];
+
+async fn read_everything(member: &Member, way: &str, model: &Model) -> Result<(), Error> {
+    let (storage, all) = (&member.storage, Vec::from_iter(model.rows.keys().copied()));
+    match way {
+        "fetch" => storage.fetch(all).await.map(drop),
+        "read" => all.iter().try_for_each(|it| storage.read(*it).map(drop)),
+        "values" => storage.values(all).await.map(drop),
+        "packed" => storage.packed_values::<Stored>(all).await.map(drop),
+        "scan" => storage.scan(all[0], Revision { main: 99, sub: 0 }, 99, 1 << 30).await.map(drop),
+        "replay" => storage.replay(Model::default()).await.map(drop),
+        "backup" => backup(member).await.map(drop),
+        "convert" => storage.set_format(Format::Redb).await,
+        "scrub" => storage.mend().await,
+        _ => {
+            let mut reader = storage.snapshot().await?;
+            while reader.next_chunk(usize::MAX).await?.is_some() {}
+            Ok(())
+        }
+    }
+}
+
+#[tokio::test]
+async fn every_way_to_read_reports_a_damaged_block_and_ends_the_storage() {
+    let (history, source) = (large_history(&mut Rng(24), 5), TestDisk::new());
+    member_with(&source, &history).await.storage.stop().await;
+    let segment = source.names().into_iter().find(|name| name.ends_with(".seg")).unwrap();
+    for way in READS {
+        let disk = disk_with(&files_of(&source));
+        let member = open(&disk).await.unwrap();
+        disk.open(&segment, false).unwrap().write_at(10_000, b"rot").unwrap();
+        let error = read_everything(&member, way, &history[4].after).await.expect_err(way);
+        assert!(error.to_string().contains(&format!("{segment}: damaged")), "{way}: {error}");
+        assert!(member.storage.failed().now_or_never().is_some(), "{way}");
+    }
+}
+
+#[tokio::test]
+async fn a_stopped_or_failed_storage_refuses_all_work_and_leaves_the_disk_alone() {
+    let history = large_history(&mut Rng(25), 8);
+    for fails in [false, true] {
+        let disk = TestDisk::new();
+        let member = member_with(&disk, &history[..5]).await;
+        let mut received = member.storage.install().await.unwrap();
+        received.write(snapshot_of(&history, usize::MAX).await.concat().into()).await.unwrap();
+        received.complete().await.unwrap();
+        if fails {
+            disk.fail_sync_at(disk.syncs());
+            stage(&member.storage, &history[5..6]);
+        }
+        member.storage.stop().await;
+        let operations = disk.operations();
+        let mut errors =
+            vec![received.finish().await.err(), member.storage.defragment().await.err()];
+        for way in READS {
+            errors.push(read_everything(&member, way, &history[4].after).await.err());
+        }
+        let is_refusal = |error: &Option<Error>| match error {
+            Some(Error::Failed(_)) => fails,
+            error => matches!(error, Some(Error::Stopped)) && !fails,
+        };
+        assert!(errors.iter().all(is_refusal), "{errors:?}");
+        assert_eq!(disk.operations(), operations);
     }
 }

@@ -3,17 +3,20 @@
 use std::io;
 use std::sync::Arc;
 
+use detcd_machine::{MetaKey, Row};
 use detcd_storage::{Error, Format};
 use detcd_testing::disk::TestDisk;
 use detcd_testing::rng::Rng;
 use redb::backends::InMemoryBackend;
-use redb::{Database, ReadableTable, StorageBackend, Table, TableDefinition};
+use redb::{Database, ReadableTable, StorageBackend, Table, TableDefinition, WriteTransaction};
 
 use super::model::{Step, history};
 use super::world::{Files, disk_with, files_of, member_with, open};
 
 const FILE: &str = "state.redb";
 const ABOUT: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("about");
+const HISTORY: TableDefinition<'_, &[u8; 16], &[u8]> = TableDefinition::new("history");
+const META: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("meta");
 const FORMAT: &str = "format";
 const SUM: &str = "sum";
 
@@ -45,12 +48,16 @@ impl StorageBackend for Memory {
 
 /// Returns a copy of the file in which `change` has edited the `about` table.
 fn changed(file: &[u8], change: impl FnOnce(&mut Table<'_, &str, &[u8]>)) -> Vec<u8> {
+    written(file, |write| change(&mut write.open_table(ABOUT).unwrap()))
+}
+
+fn written(file: &[u8], change: impl FnOnce(&WriteTransaction)) -> Vec<u8> {
     let memory = Memory(Arc::new(InMemoryBackend::new()));
     memory.set_len(file.len() as u64).unwrap();
     memory.write(0, file).unwrap();
     let database = Database::builder().create_with_backend(memory.clone()).unwrap();
     let write = database.begin_write().unwrap();
-    change(&mut write.open_table(ABOUT).unwrap());
+    change(&write);
     write.commit().unwrap();
     drop(database);
     let mut changed = vec![0; usize::try_from(memory.len().unwrap()).unwrap()];
@@ -58,10 +65,13 @@ fn changed(file: &[u8], change: impl FnOnce(&mut Table<'_, &str, &[u8]>)) -> Vec
     changed
 }
 
+/// A stored value begins with a checksum of its key and its content.
+fn sealed(key: &[u8], value: &[u8]) -> Vec<u8> {
+    [&crc32c::crc32c(&[key, value].concat()).to_le_bytes(), value].concat()
+}
+
 fn set_format(about: &mut Table<'_, &str, &[u8]>, format: u32) {
-    let format = format.to_le_bytes();
-    let crc = crc32c::crc32c_append(crc32c::crc32c(FORMAT.as_bytes()), &format);
-    about.insert(FORMAT, [crc.to_le_bytes(), format].concat().as_slice()).unwrap();
+    about.insert(FORMAT, &*sealed(FORMAT.as_bytes(), &format.to_le_bytes())).unwrap();
 }
 
 fn as_first(file: &[u8]) -> Vec<u8> {
@@ -176,5 +186,52 @@ async fn a_format_that_is_not_known_yet_is_refused() {
     for file in [changed(redb, |about| set_format(about, 3)), manifest] {
         let refused = open(&disk_with(&[(FILE.into(), file)].into())).await.err();
         assert!(matches!(refused, Some(Error::NewerFormat { found: 3, .. })), "{refused:?}");
+    }
+}
+
+/// Earlier releases add up the checksums of all values, each mixed by splitmix64.
+#[tokio::test]
+async fn the_checksum_of_the_whole_state_is_that_of_earlier_releases() {
+    let history = history(&mut Rng(74), 10);
+    let model = &history[9].after;
+    let rows = model.rows.iter().map(|(at, row)| [&at.to_bytes()[..], &row.encode()].concat());
+    let meta = model.meta.iter().map(|(key, value)| [&key.encode()[..], value].concat());
+    let mixed = rows.chain(meta).map(|it| Rng(crc32c::crc32c(&it).into()).next_u64());
+    let sum = mixed.fold(0, u64::wrapping_add).to_le_bytes();
+    changed(&in_format_1(&history).await[FILE], |about| {
+        assert_eq!(about.get(SUM).unwrap().unwrap().value()[4..], sum);
+    });
+}
+
+#[tokio::test]
+async fn invalid_or_stale_redb_tables_are_refused() {
+    let history = history(&mut Rng(75), 10);
+    let summed = &in_format_1(&history).await[FILE];
+    let (plain, key) = (&as_first(summed), history[9].after.rows.keys().last().unwrap().to_bytes());
+    let row = |file, key: [u8; 16], value: &[u8]| {
+        written(file, |it| drop(it.open_table(HISTORY).unwrap().insert(&key, value).unwrap()))
+    };
+    let meta = |key: &[u8], value: &[u8]| {
+        written(plain, |it| drop(it.open_table(META).unwrap().insert(key, value).unwrap()))
+    };
+    let mark = |value: &[u8]| changed(plain, |it| drop(it.insert("mark", value).unwrap()));
+    let deletion = Row::Tombstone { key: "other".into() }.encode();
+    let negative = [99, -1].map(i64::to_be_bytes).concat().try_into().unwrap();
+    for (case, file) in [
+        ("a garbled row", row(plain, key, &sealed(b"another key", &deletion))),
+        ("a row of an unknown kind", row(plain, key, &sealed(&key, &[3]))),
+        ("a negative revision", row(plain, negative, &sealed(&negative, &deletion))),
+        ("garbled metadata", meta(&MetaKey::Digest.encode(), &[0; 12])),
+        ("an unknown metadata key", meta(&[99], &sealed(&[99], &[]))),
+        ("a garbled applied index", mark(&[0; 28])),
+        ("a short applied index", mark(&sealed(b"mark", &[0; 20]))),
+        ("no size", changed(plain, |it| drop(it.remove("stored")))),
+        // Only the checksum of the whole state reveals these.
+        ("a stale row", row(summed, key, &sealed(&key, &deletion))),
+        ("a lost row", written(summed, |it| drop(it.open_table(HISTORY).unwrap().pop_last()))),
+        ("lost metadata", written(summed, |it| drop(it.open_table(META).unwrap().pop_last()))),
+    ] {
+        let refused = open(&disk_with(&[(FILE.into(), file)].into())).await.err();
+        assert!(matches!(refused, Some(Error::Damaged { .. })), "{case} gives {refused:?}");
     }
 }

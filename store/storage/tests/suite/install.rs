@@ -8,7 +8,7 @@ use detcd_testing::disk::TestDisk;
 use detcd_testing::rng::Rng;
 use detcd_testing::task::run;
 
-use super::model::{Model, Step, history, stage, steps_to};
+use super::model::{Model, Step, history, large_history, stage, steps_to};
 use super::world::{OPTIONS, member_with, open, open_beside, spawn_flush};
 
 async fn chunks(reader: &mut SnapshotReader<TokioRuntime>, bytes_max: usize) -> Vec<Bytes> {
@@ -20,7 +20,7 @@ async fn chunks(reader: &mut SnapshotReader<TokioRuntime>, bytes_max: usize) -> 
     chunks
 }
 
-async fn install(
+pub(crate) async fn install(
     storage: &Storage<TokioRuntime>,
     chunks: Vec<Bytes>,
 ) -> Result<LastApplied, Error> {
@@ -122,7 +122,8 @@ async fn a_flush_that_waits_is_satisfied_by_a_newer_snapshot() {
 async fn a_snapshot_older_than_the_state_is_refused() {
     let history = history(&mut Rng(34), 20);
     let old = snapshot_of(&history[..10], 5_000).await;
-    let member = member_with(&TestDisk::new(), &history[..12]).await;
+    let member = member_with(&TestDisk::new(), &history[..8]).await;
+    stage(&member.storage, &history[8..12]);
     let error = install(&member.storage, old).await.unwrap_err();
     assert!(matches!(error, Error::Snapshot(SnapshotError::Behind { .. })), "{error}");
     member.commit(&history[12..]).await;
@@ -288,4 +289,26 @@ fn power_loss_during_an_installation_leaves_the_old_or_the_new_state() {
     }
     assert!(old > 5, "{old}");
     assert!(new > 1, "{new}");
+}
+
+#[tokio::test]
+async fn a_snapshot_builds_only_on_rows_that_equal_the_senders() {
+    let history = large_history(&mut Rng(39), 12);
+    let source = member_with(&TestDisk::new(), &history).await;
+    for (place, is_missing) in [(0, false), (4, false), (9, false), (0, true), (4, true)] {
+        let mut own = history[..10].to_vec();
+        let Change::Put { revision, .. } = own[place].changes.remove(0) else { panic!() };
+        let other = Change::Put { revision, row: Row::Tombstone { key: "other".into() } };
+        own[place].changes.extend((!is_missing).then_some(other));
+        let member = member_with(&TestDisk::new(), &own).await;
+        let transfer = async || {
+            let mut reader = source.storage.snapshot().await.unwrap();
+            reader.build_on(member.storage.snapshot_base());
+            install(&member.storage, chunks(&mut reader, 5_000).await).await
+        };
+        let result = transfer().await;
+        assert!(matches!(result, Err(Error::Snapshot(_))), "row {place} gives {result:?}");
+        transfer().await.unwrap();
+        assert!(Model::of(&member.storage).await == history[11].after);
+    }
 }

@@ -26,7 +26,7 @@ fn without_a_sector(before: &Files, after: &Files) -> Vec<(String, Vec<u8>)> {
 }
 
 /// Reads the state in the way that a backup does.
-async fn backup(member: &Member) -> Result<Model, Error> {
+pub(crate) async fn backup(member: &Member) -> Result<Model, Error> {
     let mut pinned = member.storage.pinned::<Vec<_>>().await?;
     let mut model = Model { meta: pinned.meta().iter().cloned().collect(), ..Model::default() };
     while let Some(rows) = pinned.rows(ChunkSize { rows: 16, bytes: usize::MAX }).await? {

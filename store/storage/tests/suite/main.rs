@@ -4,11 +4,14 @@
 
 mod blank_read;
 mod defragment;
+mod disk_errors;
 mod failure;
 mod format_versions;
 mod freed_space;
 mod install;
+mod invalid_snapshots;
 mod lost_write;
+mod manifest;
 mod many_rows;
 mod model;
 mod power_loss;

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use detcd_config::Sizes;
-use detcd_machine::{Change, Revision, Row};
+use detcd_machine::{Change, Revision, Row, RowRef};
 use detcd_runtime::tokio::TokioRuntime;
-use detcd_storage::{Options, Storage};
+use detcd_storage::{Encoding, Options, Storage};
 use detcd_testing::disk::TestDisk;
 use detcd_testing::rng::Rng;
+use futures_util::FutureExt;
 use openraft_rt::AsyncRuntime;
 
 use super::model::{Model, Step, history, stage};
@@ -43,12 +44,41 @@ async fn scan_all(
     }
 }
 
+/// Packs a row in its stored form.
+pub(crate) struct Stored;
+
+impl Encoding for Stored {
+    fn len(row: RowRef<'_>) -> usize {
+        row.to_row().encode().len()
+    }
+
+    fn encode(row: RowRef<'_>, out: &mut Vec<u8>) {
+        row.encode(out);
+    }
+}
+
+/// A list of values has the requested order. With a removed row or a tombstone, there is no list.
+async fn check_list(storage: &Storage<TokioRuntime>, wanted: Vec<Revision>, model: &Model) {
+    let value = |at| model.rows.get(at).filter(|row| matches!(row, Row::Value(_))).cloned();
+    let expected: Option<Vec<Row>> = wanted.iter().map(value).collect();
+    let values = storage.values(wanted.clone()).await.unwrap();
+    assert_eq!(values.map(|it| it.into_iter().map(Row::Value).collect()), expected);
+    let packed = storage.packed_values::<Stored>(wanted).await.unwrap();
+    let rows = packed.map(|it| (0..it.rows()).map(|at| Row::decode(it.row(at)).unwrap()).collect());
+    assert_eq!(rows, expected);
+}
+
 /// Asserts that every way to read rows agrees with the model.
 async fn check(storage: &Storage<TokioRuntime>, history: &[Step], model: &Model) {
     let revisions = revisions(history);
     assert_eq!(storage.fetch(revisions.clone()).await.unwrap(), model.rows);
     for (rows_max, bytes_max) in [(1, usize::MAX), (7, usize::MAX), (usize::MAX, 2_000)] {
         assert_eq!(scan_all(storage, rows_max, bytes_max).await, model.rows);
+    }
+    let is_value = |at: &&Revision| matches!(model.rows.get(at), Some(Row::Value(_)));
+    check_list(storage, revisions.iter().rev().filter(is_value).copied().collect(), model).await;
+    for pair in revisions.chunks(2).rev().take(4) {
+        check_list(storage, pair.to_vec(), model).await;
     }
     for revision in revisions {
         let expected = model.rows.get(&revision).cloned();
@@ -161,4 +191,21 @@ async fn reaching_flush_changes_triggers_a_commit() {
     let (total, in_use) = member.storage.size();
     assert!(in_use > 1_000, "{in_use}");
     assert!(total < 2 * in_use, "{total}");
+}
+
+#[tokio::test]
+async fn a_read_that_overlaps_a_removal_leaves_no_row_in_the_cache() {
+    let (history, disk) = (history(&mut Rng(16), 10), TestDisk::new());
+    member_with(&disk, &history).await.storage.stop().await;
+    let member = open(&disk).await.unwrap();
+    for &revision in history[9].after.rows.keys() {
+        let mut reading = Box::pin(member.storage.fetch(vec![revision]));
+        let early = reading.as_mut().now_or_never();
+        member.storage.stage(history[9].last_applied.clone(), vec![Change::Remove { revision }]);
+        member.storage.flush().await.unwrap();
+        if early.is_none() {
+            reading.await.unwrap();
+        }
+        assert_eq!(member.storage.cached(revision), None);
+    }
 }

@@ -203,3 +203,30 @@ async fn opening_removes_temporary_segments_but_not_unrelated_files() {
     assert_eq!(disk.names(), ["wal-0000000000000001-0000000000000000.log", "wal-notes.txt"]);
     assert_eq!(disk.bytes("wal-notes.txt"), b"mine");
 }
+
+#[tokio::test]
+async fn the_commit_index_of_a_snapshot_that_was_never_installed_is_not_recovered() {
+    for foreign in [at(1, 4), at(2, 3)] {
+        let disk = TestDisk::new();
+        let (log, _) = open(&disk).await.unwrap();
+        append(&log, (0..4).map(|index| entry(1, index, 10)).collect()).await.unwrap();
+        log.save_committed(Some(foreign));
+        log.stop().await;
+        assert_eq!(open(&disk).await.unwrap().1.committed, None);
+    }
+}
+
+#[tokio::test]
+async fn a_request_that_changes_nothing_still_waits_for_earlier_appends() {
+    let (log, _) = open(&TestDisk::new()).await.unwrap();
+    log.install(at(1, 5)).await.unwrap();
+    for index in 6..9 {
+        log.append(vec![entry(1, index, 10)], drop);
+        match index {
+            6 => log.purge(at(1, 4)).await.unwrap(),
+            7 => log.install(at(1, 5)).await.unwrap(),
+            _ => log.truncate_after(Some(at(1, 99))).await.unwrap(),
+        }
+        assert_eq!((log.purged(), log.durable()), (Some(at(1, 5)), Some(index)));
+    }
+}

@@ -1,5 +1,6 @@
 //! Tests the log with truncated files, flipped bits, misplaced data, missing files, and files of other members.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use detcd_runtime::tokio::TokioRuntime;
@@ -260,23 +261,6 @@ async fn a_log_of_another_member_is_left_alone() {
 }
 
 #[tokio::test]
-async fn recovery_refuses_a_gap_between_entry_indexes() {
-    let (mut files, _) = sample().await;
-    let (name, bytes) = files.last_mut().unwrap();
-    let end = frames(bytes).last().unwrap().end;
-    let position: Vec<u8> = [2_u64, 3, 9].into_iter().flat_map(u64::to_le_bytes).collect();
-    forge(bytes, 2, &position);
-    let name = name.clone();
-    match recovered(&files).await {
-        Err(Error::Corrupt { segment, offset, damage }) => {
-            assert_eq!((segment, offset), (name, end as u64));
-            assert_eq!(damage, Damage::Order(Refusal::Gap { expected: 8, found: 9 }));
-        }
-        other => panic!("{other:?}"),
-    }
-}
-
-#[tokio::test]
 async fn a_frame_with_the_wrong_previous_checksum_is_refused() {
     let (files, _) = sample().await;
     let (name, bytes) = files.last().unwrap();
@@ -300,13 +284,6 @@ async fn only_a_torn_tail_leaves_the_member_in_doubt() {
 }
 
 #[tokio::test]
-async fn a_second_checkpoint_is_refused() {
-    let (mut files, _) = sample().await;
-    forge(&mut files.last_mut().unwrap().1, CHECKPOINT, &[0, 0, 0, 0]);
-    assert!(matches!(recovered(&files).await, Err(Error::Corrupt { damage: Damage::Content, .. })));
-}
-
-#[tokio::test]
 async fn reading_detects_an_entry_corrupted_after_opening() {
     let (files, _) = sample().await;
     let disk = disk_of(&files);
@@ -321,4 +298,49 @@ async fn reading_detects_an_entry_corrupted_after_opening() {
         other => panic!("{other:?}"),
     }
     assert_eq!(log.read(7..8, 0).await.unwrap()[0].position, at(2, 7));
+}
+
+#[tokio::test]
+async fn a_frame_that_contradicts_the_log_is_refused_without_changing_files() {
+    use Refusal::{Absent, Committed, Conflict, Gap, Purged, Term};
+    let [entry, commit, truncate, purge, install] = [2, 4, 5, 6, 7];
+    let id = |term: u64, index| [term, 3, index].map(u64::to_le_bytes).concat();
+    let after = |term, index| [vec![1], id(term, index)].concat();
+    let conflict = |index| Damage::Order(Conflict { found: at(2, index), expected: at(3, index) });
+    let (mut sample, _) = sample().await;
+    forge(&mut sample[2].1, purge, &id(1, 1));
+    forge(&mut sample[2].1, commit, &id(2, 6));
+    let end = frames(&sample[2].1).last().unwrap().end as u64;
+    for (kind, body, expected) in [
+        (entry, id(2, 9), Damage::Order(Gap { expected: 8, found: 9 })),
+        (entry, id(2, 7), Damage::Order(Gap { expected: 8, found: 7 })),
+        (entry, id(1, 8), Damage::Order(Term { index: 8, before: 2, found: 1 })),
+        (truncate, after(2, 5), Damage::Order(Committed { index: 6, committed: 6 })),
+        (truncate, after(3, 6), conflict(6)),
+        (truncate, after(1, 0), Damage::Order(Purged { index: 1, purged: 1 })),
+        (purge, id(2, 8), Damage::Order(Absent { index: 8 })),
+        (purge, id(3, 5), conflict(5)),
+        (install, id(3, 5), Damage::Order(Committed { index: 6, committed: 6 })),
+        (CHECKPOINT, vec![0; 4], Damage::Content),
+        (commit, vec![0; 23], Damage::Content),
+        (commit, vec![0; 25], Damage::Content),
+        (truncate, vec![2], Damage::Content),
+    ] {
+        let mut forged = sample.clone();
+        forge(&mut forged[2].1, kind, &body);
+        let disk = disk_of(&forged);
+        let Err(Error::Corrupt { segment, offset, damage }) = open(&disk).await else {
+            panic!("{expected:?} is not refused");
+        };
+        assert_eq!((&segment, offset, damage), (&forged[2].0, end, expected));
+        assert_eq!(files(&disk), forged);
+    }
+}
+
+/// Otherwise a client could store a value that passes for a frame.
+#[tokio::test]
+async fn equal_logs_have_different_salts() {
+    let segments = [sample().await.0, sample().await.0].concat();
+    let salts: BTreeSet<_> = segments.iter().map(|(_, bytes)| &bytes[48..52]).collect();
+    assert_eq!(salts.len(), segments.len());
 }

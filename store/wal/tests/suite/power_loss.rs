@@ -1,6 +1,8 @@
-//! Tests the log with a power loss at every disk operation. A random part of the unsynced data survives.
+//! Tests the log with a power loss or an error at every disk operation. A random part of the unsynced data survives.
 
 use std::io;
+use std::pin::pin;
+use std::task::{Context, Waker};
 
 use detcd_runtime::tokio::TokioRuntime;
 use detcd_testing::disk::TestDisk;
@@ -216,4 +218,28 @@ fn an_unfinished_batch_is_cut_and_never_comes_back() {
         });
     }
     assert!(cut > 20, "only {cut} tails were torn");
+}
+
+/// Returns whether the log has reached the failing operation.
+async fn live_with_one_error(seed: u64, operation: u64) -> bool {
+    let (disk, mut promise) = (TestDisk::new(), Promise::of(&Model::default()));
+    disk.fail_at(operation);
+    let mut is_reported = true;
+    if let Ok((log, _)) = open(&disk).await {
+        promise.ask(&log, &mut Rng(seed), 25).await;
+        is_reported = pin!(log.failed()).poll(&mut Context::from_waker(Waker::noop())).is_ready();
+    }
+    let case = format!("seed {seed}, error in operation {operation}");
+    assert_eq!(is_reported, disk.operations() > operation, "{case}");
+    assert!(disk.operations() <= operation + 1, "{case}: the disk was used again");
+    promise.check(&recover(&disk.lose_power(&mut Rng(operation)), &case).await.1, &case);
+    is_reported
+}
+
+#[test]
+fn an_error_in_any_operation_ends_the_log_and_loses_nothing_acknowledged() {
+    for seed in 0..2 {
+        let operations = (0..).take_while(|it| run(live_with_one_error(seed, *it))).count();
+        assert!(operations > 50, "seed {seed} did only {operations} operations");
+    }
 }

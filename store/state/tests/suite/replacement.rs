@@ -1,60 +1,27 @@
 //! Tests the requests that overlap the installation of a snapshot.
 
-#![expect(clippy::unwrap_used, reason = "a failed test panics")]
-
 use std::pin::pin;
-use std::sync::Arc;
 use std::time::Duration;
 
-use detcd_machine::{Command, Compact, LeaseCommand, LeaseGrant, Put, Requester, Revision};
+use detcd_machine::{Command, Compact, LeaseCommand, LeaseGrant, Revision};
 use detcd_runtime::tokio::TokioRuntime;
-use detcd_state::{State, Step};
-use detcd_storage::{Identity, Options, SnapshotWriter, Storage};
-use detcd_testing::disk::TestDisk;
-use detcd_wal::Position;
+use detcd_storage::SnapshotWriter;
 use futures_util::FutureExt;
-use openraft_rt::{AsyncRuntime, Watch};
+use openraft_rt::AsyncRuntime;
 
-type Watched = <TokioRuntime as AsyncRuntime>::Watch;
+use crate::member::Member;
 
 const PUTS: usize = 5;
 const REVISION: i64 = PUTS as i64 + 1;
 
-/// A member's compaction runs only during [`Member::finish_compaction`].
-struct Member {
-    state: Arc<State<TokioRuntime>>,
-    _log_durable: <Watched as Watch>::Sender<Option<u64>>,
-}
-
 impl Member {
     async fn with_pending_compaction() -> Self {
-        let (_log_durable, log) = Watched::channel(Some(u64::MAX));
-        let (disk, identity) = (TestDisk::new(), Identity { cluster_id: 1, member_id: 2 });
-        let mut options = Options::default();
-        // A hash then yields after its first key.
-        options.sizes.chunk_rows = 1;
-        let (storage, _) = Storage::open(Arc::new(disk), identity, options, log).await.unwrap();
-        let member = Self { state: State::restore(storage).await.unwrap(), _log_durable };
+        let member = Self::new().await;
         for _ in 0..PUTS {
             member.put("a").await;
         }
         member.apply(Command::Compact(Compact { revision: REVISION })).await;
         member
-    }
-
-    async fn put(&self, key: &'static str) {
-        self.apply(Command::Put(Put { key: key.into(), ..Put::default() })).await;
-    }
-
-    async fn apply(&self, command: Command) {
-        let position = Position { term: 1, node: 1, index: self.state.applied_index() + 1 };
-        let step = Step::Command(&Requester::Anonymous, &command);
-        self.state.advance(position, step, |_| {}).await.unwrap();
-    }
-
-    async fn finish_compaction(&self) {
-        let compacted = async { self.state.compacted(REVISION).await.unwrap() };
-        TokioRuntime::select2(compacted, self.state.compact()).await;
     }
 
     async fn rows(&self) -> usize {
@@ -67,12 +34,7 @@ impl Member {
         let leader = Self::with_pending_compaction().await;
         leader.put("b").await;
         leader.apply(Command::Lease(LeaseCommand::Grant(LeaseGrant { id: 7, ttl: 60 }))).await;
-        let mut reader = leader.state.storage().snapshot().await.unwrap();
-        let mut writer = self.state.storage().install().await.unwrap();
-        while let Some(chunk) = reader.next_chunk(1 << 20).await.unwrap() {
-            writer.write(chunk).await.unwrap();
-        }
-        writer
+        self.receive_from(&leader).await
     }
 }
 

@@ -1,0 +1,35 @@
+//! Operators compare the hash of the whole state between members of different releases.
+
+use detcd_machine::*;
+
+use crate::member::Member;
+
+#[tokio::test]
+async fn the_hash_of_a_fixed_state_is_that_of_earlier_releases() {
+    let put = |key: &'static str, value: &'static str, lease| {
+        Command::Put(Put { key: key.into(), value: value.into(), lease, ..Put::default() })
+    };
+    let (user, role) = (|| "a user with a long name".to_owned(), || "role".to_owned());
+    let (password, kind) = ("hash of a password".into(), PermissionKind::ReadWrite);
+    let permission = Some(Permission { kind, key: "a".into(), range_end: "c".into() });
+    let member = Member::new().await;
+    for command in [
+        put("a", "v", 0),
+        put("a", "vv", 0),
+        Command::Compact(Compact { revision: 3 }),
+        put("a", "vvv", 0),
+        put("b", "v", 0),
+        Command::DeleteRange(DeleteRange { key: "b".into(), ..DeleteRange::default() }),
+        put("b", "vv", 0),
+        Command::Lease(LeaseCommand::Grant(LeaseGrant { id: 7, ttl: 3_600 })),
+        put("c", "", 7),
+        Command::Auth(AuthCommand::UserAdd { user: user(), password, no_password: false }),
+        Command::Auth(AuthCommand::RoleAdd { role: role() }),
+        Command::Auth(AuthCommand::RoleGrantPermission { role: role(), permission }),
+        Command::Auth(AuthCommand::UserGrantRole { user: user(), role: role() }),
+        Command::Alarm(AlarmCommand::Activate(Alarm { kind: AlarmKind::NoSpace, member: 5 })),
+    ] {
+        member.apply(command).await;
+    }
+    assert_eq!(member.state.hash_whole().await.unwrap(), (8, 316_601_739));
+}

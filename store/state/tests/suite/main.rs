@@ -1,0 +1,8 @@
+//! Tests the applied state on its storage.
+
+#![expect(clippy::unwrap_used, reason = "a failed test panics")]
+
+mod hash;
+mod member;
+mod overtaken_reads;
+mod replacement;
