@@ -125,7 +125,10 @@ async fn receive<R: Runtime>(
     mut chunks: Streaming<peer::SnapshotChunk>,
     meter: PeerMeter,
 ) -> Result<SnapshotWriter<R>, Status> {
-    let mut writer = member.replica.state().storage().install().await.map_err(storage_failed)?;
+    let storage = member.replica.state().storage();
+    // Only stored rows are compared with the sender's. A storage that cannot commit may need this snapshot.
+    drop(storage.flush().await);
+    let mut writer = storage.install().await.map_err(storage_failed)?;
     let mut offset = 0;
     loop {
         if chunk.offset != offset || crc32c::crc32c(&chunk.data) != chunk.crc {
