@@ -7,13 +7,13 @@ use reports::Run;
 
 /// What a run of the survey did, and how long it took.
 pub(crate) struct Profile {
-    /// One id for each kind of step, drill, mistake and rare state that the run had.
+    /// One id for each kind of fault and rare state that the run had.
     features: Vec<usize>,
     time: Duration,
 }
 
 /// Returns the profile of each seed.
-pub(crate) fn profiles(runs: &[Run]) -> BTreeMap<u64, Profile> {
+pub(crate) fn profiles<'a>(runs: impl Iterator<Item = &'a Run>) -> BTreeMap<u64, Profile> {
     let mut numbers = BTreeMap::new();
     let mut profiles = BTreeMap::new();
     for run in runs {

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::error::Error;
-use crate::mutant::{Half, Mutant};
-use crate::search::Fate;
+use super::mutant::{Half, Mutant};
+use super::search::Fate;
+use crate::error::MutantError as Error;
 
 const HALVES: [(Half, &str); 2] = [(Half::Tuning, "tuning"), (Half::HeldOut, "held-out")];
 
@@ -35,7 +35,6 @@ pub(crate) struct Results {
 
 impl Results {
     pub(crate) fn open(tree: &Path, folder: &Path) -> Result<Self, Error> {
-        fs::create_dir_all(folder).map_err(Error::at(folder))?;
         let path = folder.join("results.json");
         let json = if path.exists() { fs::read(&path) } else { Ok(b"{}".to_vec()) };
         let fates = serde_json::from_slice(&json.map_err(Error::at(&path))?)

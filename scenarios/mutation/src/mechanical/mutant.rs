@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use crate::build::Edit;
+
 /// Stands for the mutant's id in [`Mutant::replacement`].
 pub(crate) const ID: &str = "$id";
 
@@ -39,24 +41,14 @@ impl Mutant {
         if self.id.is_multiple_of(2) { Half::Tuning } else { Half::HeldOut }
     }
 
+    pub(crate) fn edit(&self) -> Edit {
+        let text = self.replacement.replace(ID, &format!("0x{}", self.name()));
+        Edit { id: self.id, file: self.file.clone(), bytes: self.bytes.clone(), text }
+    }
+
     pub(crate) fn overlaps(&self, other: &Self) -> bool {
         self.file == other.file
             && self.bytes.start < other.bytes.end
             && other.bytes.start < self.bytes.end
     }
-}
-
-/// Applies mutants that do not overlap. Also returns the bytes that each mutant takes in the new text.
-pub(crate) fn apply(source: &str, mutants: &[&Mutant]) -> (String, Vec<(u32, Range<usize>)>) {
-    let mut mutants = mutants.to_vec();
-    mutants.sort_by_key(|mutant| mutant.bytes.start);
-    let (mut text, mut places, mut copied) = (String::new(), Vec::new(), 0);
-    for Mutant { id, bytes, replacement, .. } in mutants {
-        text += &source[copied..bytes.start];
-        let start = text.len();
-        text += &replacement.replace(ID, &format!("0x{id:08x}"));
-        places.push((*id, start..text.len()));
-        copied = bytes.end;
-    }
-    (text + &source[copied..], places)
 }

@@ -1,18 +1,17 @@
 //! Draws mutants from the core of the member.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
+use std::collections::BTreeSet;
 use std::path::Path;
-use std::process::Command;
 
 use sim_random::{Key, Stream, Streams};
 
-use crate::error::Error;
-use crate::mutant::{Half, Mutant};
-use crate::sites;
+use super::mutant::{Half, Mutant};
+use super::sites;
+use crate::error::MutantError as Error;
+use crate::tree::Files;
 
 /// The packages in `store/` that are mutated.
-pub(crate) const PACKAGES: [&str; 10] = [
+const PACKAGES: [&str; 10] = [
     "auth",
     "lease",
     "machine",
@@ -27,28 +26,6 @@ pub(crate) const PACKAGES: [&str; 10] = [
 
 /// Files with these words in their paths hold only tests, metrics or log messages.
 const SKIPPED: [&str; 3] = ["tests", "meter", "outage_log"];
-
-/// The content of each file of the workspace, by its path.
-pub(crate) type Files = BTreeMap<String, Vec<u8>>;
-
-/// Reads the files that git does not ignore. Later edits then cannot move the bytes of a mutant.
-pub(crate) fn read_files(tree: &Path) -> Result<Files, Error> {
-    let listing = Command::new("git")
-        .args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"])
-        .current_dir(tree)
-        .output()
-        .map_err(Error::at(Path::new("git")))?;
-    if !listing.status.success() {
-        let output = String::from_utf8_lossy(&listing.stderr).into_owned();
-        return Err(Error::Program { program: "git ls-files", output });
-    }
-    let read = |name: &str| {
-        let path = tree.join(name);
-        Ok((name.to_owned(), fs::read(&path).map_err(Error::at(&path))?))
-    };
-    let names = String::from_utf8_lossy(&listing.stdout);
-    names.split('\0').filter(|name| tree.join(name).is_file()).map(read).collect()
-}
 
 fn is_mutated(file: &str) -> bool {
     PACKAGES.iter().any(|package| file.starts_with(&format!("store/{package}/src/")))
@@ -89,7 +66,7 @@ pub(crate) fn with_ids(
     }
     let mut named = Vec::<Mutant>::new();
     for id in ids.iter().collect::<BTreeSet<_>>() {
-        let mutant = find(all, id).ok_or_else(|| Error::UnknownMutant(id.clone()))?;
+        let mutant = find(all, id).ok_or_else(|| Error::UnknownId(id.clone()))?;
         if let Some(other) = named.iter().find(|other| other.overlaps(&mutant)) {
             return Err(Error::Overlap(other.name(), mutant.name()));
         }
@@ -124,7 +101,7 @@ mod tests {
         let select = |ids: &[String]| with_ids(&all, all[..1].to_vec(), ids);
         assert_eq!(select(&[]).unwrap(), all[..1]);
         assert_eq!(select(&[names[1].clone(), names[1].clone()]).unwrap(), all[1..2]);
-        assert!(matches!(select(&["0".to_owned()]), Err(Error::UnknownMutant(_))));
+        assert!(matches!(select(&["0".to_owned()]), Err(Error::UnknownId(_))));
         assert!(matches!(select(&names), Err(Error::Overlap(..))));
     }
 

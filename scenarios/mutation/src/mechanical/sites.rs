@@ -7,7 +7,7 @@ use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
 use syn::{Attribute, BinOp, Block, Expr, Item, Signature, Stmt};
 
-use crate::mutant::{ID, Mutant};
+use super::mutant::{ID, Mutant};
 
 /// Statements with these words stay. Metrics are no part of the swarm's verdict, and the checkers would notice a
 /// missing report to the observer although no user would. A change of an assertion is no bug of the store.
@@ -184,7 +184,7 @@ fn has_only_effects(statement: &Stmt) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::mutant::apply;
+    use crate::build::apply;
 
     const SOURCE: &str = "
         const LIMIT: u64 = 1 + 2;
@@ -214,12 +214,11 @@ mod tests {
     #[test]
     fn the_mutated_source_has_a_switch_for_each_mutant() {
         let mutants = list("log.rs", SOURCE).unwrap();
-        let (text, places) = apply(SOURCE, &[&mutants[2], &mutants[1]]);
+        let text = apply(SOURCE, vec![&mutants[2].edit(), &mutants[1].edit()]);
         syn::parse_file(&text).unwrap();
         let switch =
             format!("if !mutant_switch::is_on(0x{}) {{ self.sync(); }}", mutants[2].name());
-        assert_eq!(text[places[1].1.clone()], switch);
-        assert!(text[places[0].1.clone()].contains("*l < *r, *l <= *r"));
+        assert!(text.contains(&switch) && text.contains("*l < *r, *l <= *r"));
     }
 
     #[test]
