@@ -1,0 +1,114 @@
+//! A member without a usable log or database rejoins with the leader's state.
+
+use detcd_api::etcdserverpb::alarm_request::AlarmAction;
+use detcd_node::observer::Observation::{Acknowledged, Appended, Started, Voted};
+use detcd_node::{storage, wal};
+use sim::cluster::Record;
+
+use crate::files::repairing;
+use crate::operator::*;
+
+/// Ruins the member's files, and lets `faults` disturb its repair.
+async fn rejoin(op: &Operator, member: usize, revision: i64, faults: impl Future<Output = ()>) {
+    let seen = op.cluster.observed().look_from(0, <[_]>::len);
+    let names = op.ruin(member);
+    faults.await;
+    assert!(within(REACTION_MS, || op.has_started(member)).await, "member {member} stays out");
+    assert!(op.cluster.look(member, 0).unwrap().revision >= revision);
+
+    let now = op.disk(member).names();
+    for name in names.iter().filter(|name| wal::is_segment(name) || storage::owns(name)) {
+        let kept = format!("{name}.damaged-");
+        assert!(now.iter().any(|it| it.starts_with(&kept)), "{name} is not kept in {now:?}");
+    }
+
+    // The member has forgotten its promises. They no longer matter if its state has a later entry.
+    let records = op.cluster.observed().records_from(0);
+    let mut own = records[seen..].iter().filter(|it| it.member == member);
+    let start = own.find(|it| matches!(it.observation, Started { .. })).unwrap();
+    let Started { applied, last_term: term, vote, .. } = start.observation else { unreachable!() };
+    assert!(vote.unwrap().term >= term);
+    let is_promise = |it: &Record| {
+        it.member == member
+            && matches!(it.observation, Appended { .. } | Voted { .. } | Acknowledged { .. })
+    };
+    let creation = records.iter().position(|it| {
+        matches!(it.observation, Appended { last, last_term, .. } if last >= applied && last_term == term)
+    });
+    assert!(creation > records[..seen].iter().rposition(is_promise), "the state is too old");
+}
+
+#[test]
+fn a_rejoin_survives_power_losses_and_the_death_of_its_leader() {
+    for seed in 0..6 {
+        operate(seed, repairing(seed, 3 + seed as usize % 3, |_| {}), async |op| {
+            let (revision, cluster) = (op.write_history(true).await, &op.cluster);
+            let (expected, member) = (op.keys(1).await, 1 + below(cluster.size()));
+            let disk = op.disk(member);
+            let faults = async {
+                for _ in 0..below(3) {
+                    if below(4) > 0 {
+                        disk.power_loss_at(1 + below(90) as u64);
+                        within(2_000, || !cluster.is_up(member)).await;
+                        cluster.power_loss(member);
+                        disk.power_loss_at(u32::MAX.into());
+                    } else {
+                        within(2_000, || disk.names().concat().contains("repair-")).await;
+                        cluster.leader().inspect(|leader| cluster.kill(*leader));
+                    }
+                    wait(1).await;
+                    op.restart_all();
+                }
+            };
+            rejoin(op, member, revision, faults).await;
+            op.assert_keys(&expected).await;
+        });
+    }
+}
+
+#[test]
+fn a_member_without_data_helps_no_member_to_lead_without_a_committed_write() {
+    for seed in 0..2 {
+        operate(seed, repairing(seed, 3, |_| {}), async move |op| {
+            op.write_history(true).await;
+            op.cluster.kill(2);
+            let revision = put(&op.api(1).await, "on members 1 and 3", 0).await;
+            let (expected, elections) = (op.keys(1).await, op.cluster.observed().elections());
+            if seed == 0 {
+                op.cluster.kill(1);
+                op.cluster.restart(2);
+            }
+            let without_quorum = async {
+                let names = op.disk(3).names();
+                wait(5_000).await;
+                assert_eq!(op.cluster.observed().elections(), elections);
+                assert_eq!((op.has_started(3), op.disk(3).names()), (false, names));
+                op.restart_all();
+            };
+            rejoin(op, 3, revision, without_quorum).await;
+            op.assert_keys(&expected).await;
+        });
+    }
+}
+
+/// As with kubeadm, the flags of the first member name no other member.
+#[test]
+fn each_member_of_a_grown_cluster_rejoins_unless_the_leader_is_in_doubt() {
+    operate(1, repairing(1, 1, |_| {}), async |op| {
+        let (revision, expected) = (op.write_history(true).await, op.keys(1).await);
+        op.grow(false).await;
+        op.grow(false).await;
+        for member in 1..=3 {
+            op.assert_keys(&expected).await;
+            wait(COMMIT_MS).await;
+            rejoin(op, member, revision, async {}).await;
+        }
+        let api = op.ready().await;
+        op.set_corrupt_alarm(1, AlarmAction::Activate).await;
+        op.ruin(3);
+        wait(3_000).await;
+        assert!(!op.has_started(3), "a leader in doubt sends its state");
+        remove(&api, op.id(3)).await.unwrap();
+        op.await_removal(3).await;
+    });
+}
