@@ -12,12 +12,14 @@
 //! hide in a checker. Histories, the model and checkers must not use a network, a clock or
 //! randomness, so that a history always gets the same verdict.
 
+pub mod calls;
 pub mod checker;
 mod finding;
 pub mod history;
 pub mod http2;
 pub mod model;
 pub mod observation;
+pub mod tcp;
 pub mod workload;
 
 pub use sim_random::dice;

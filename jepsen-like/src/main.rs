@@ -5,7 +5,6 @@ mod cluster;
 mod command;
 mod faults;
 mod percentiles;
-mod tcp;
 mod trials;
 
 fn main() -> std::process::ExitCode {

@@ -4,15 +4,15 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::http2::{TcpChannel, connect};
+use crate::workload::{Elapsed, RealWorld, World};
 use futures_util::future::BoxFuture;
-use jepsen_like::http2::{TcpChannel, connect};
-use jepsen_like::workload::{Elapsed, RealWorld, World};
 use sim_random::Streams;
 use tokio::time::Instant;
 
 /// A cluster of real servers; clones share it.
 #[derive(Debug, Clone)]
-pub(crate) struct TcpWorld {
+pub struct TcpWorld {
     began: Instant,
     streams: Streams,
     members: Arc<[String]>,
@@ -22,7 +22,7 @@ pub(crate) struct TcpWorld {
 impl TcpWorld {
     /// `members` contains client addresses (`host:port`); the first is member 1. The run starts at the time of this
     /// call.
-    pub(crate) fn new(seed: u64, members: Vec<String>) -> Self {
+    pub fn new(seed: u64, members: Vec<String>) -> Self {
         Self {
             began: Instant::now(),
             streams: Streams::new(seed),
@@ -31,12 +31,12 @@ impl TcpWorld {
         }
     }
 
-    pub(crate) fn address(&self, member: usize) -> &str {
+    pub fn address(&self, member: usize) -> &str {
         &self.members[member - 1]
     }
 
     /// All sessions of the result share `connection`, so its member treats them as one client.
-    pub(crate) fn on_connection(&self, connection: TcpChannel) -> Self {
+    pub fn on_connection(&self, connection: TcpChannel) -> Self {
         Self { connection: Some(connection), ..self.clone() }
     }
 }

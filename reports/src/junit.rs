@@ -35,9 +35,9 @@ fn suite(scenario: &Scenario) -> Markup {
 /// The test suite for the campaign as a whole. It has one case for each required minimum count, such as the number of
 /// crashes, and one case for the verdict.
 fn whole(campaign: &Campaign) -> Markup {
-    let floors = campaign.floors.iter().map(|floor| {
-        let missed = format!("{} of at least {}", floor.reached, floor.needed);
-        (floor.name.as_str(), (!floor.holds()).then_some(missed))
+    let floors = campaign.floors.iter().map(|minimum| {
+        let missed = format!("{} of at least {}", minimum.reached, minimum.needed);
+        (minimum.name.as_str(), (!minimum.holds()).then_some(missed))
     });
     let is_inconclusive = campaign.verdict == Verdict::Inconclusive;
     let words =

@@ -9,6 +9,7 @@
 //! real clusters.
 
 mod chart;
+mod diagnostics;
 mod failed_runs;
 mod html;
 mod junit;
@@ -18,7 +19,6 @@ mod record;
 mod results;
 mod shard;
 mod skipped_steps;
-mod story;
 mod text;
 mod text_index;
 mod text_table;
@@ -26,21 +26,23 @@ mod trim;
 mod write;
 
 pub use self::chart::{Chart, ChartLine};
+pub use self::diagnostics::{
+    Bar, Diagnostics, Lane, LaneGroup, Mark, Plot, PlotRow, Section, Shrunk, Table, TableAt,
+    Timeline, Tone,
+};
 pub use self::html::{failure_page, html_document, index_page};
 pub use self::junit::junit;
 pub use self::ledger::Ledger;
 pub use self::merge::{MergeError, merge};
 pub use self::record::{
-    Campaign, Counts, Coverage, Finding, Floor, Run, Scenario, Verdict, When, micros,
+    Campaign, Counts, Coverage, Finding, MinimumCount, Run, Scenario, Verdict, When, micros,
 };
 pub use self::results::{Origin, Results, ResultsError, ResultsWriter};
 pub use self::shard::{Shard, ShardError};
 pub use self::skipped_steps::{SparedSteps, spared_steps};
-pub use self::story::{
-    Bar, Lane, LaneGroup, Mark, Plot, PlotRow, Section, Shrunk, Story, Table, TableAt, Timeline,
-    Tone,
-};
 pub use self::text::{failure_text, grouped, omitted_findings, seconds, shown_findings};
 pub use self::text_index::index_text;
 pub use self::write::{Written, failure_name, write};
 pub use text_table::aligned;
+// The names of earlier releases.
+pub use {Diagnostics as Story, MinimumCount as Floor};

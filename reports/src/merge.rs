@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use crate::record::{Campaign, Floor, Run, Scenario, Verdict};
+use crate::record::{Campaign, MinimumCount, Run, Scenario, Verdict};
 use crate::results::{Origin, Results};
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -29,7 +29,7 @@ pub enum MergeError {
 
 /// Merges the results files of several shards. A seed that appears in several files counts once.
 ///
-/// The result has a single [`Floor`], which requires that all shards have finished. The caller must add the other
+/// The result has a single [`MinimumCount`], which requires that all shards have finished. The caller must add the other
 /// conditions for a pass, and set the verdict.
 pub fn merge(files: &[(PathBuf, Results)]) -> Result<Campaign, MergeError> {
     let (first, ours) = files.first().ok_or(MergeError::Nothing)?;
@@ -61,7 +61,7 @@ pub fn merge(files: &[(PathBuf, Results)]) -> Result<Campaign, MergeError> {
         }
         ended[results.origin.shard.index as usize] |= results.wall_us.is_some();
     }
-    let floor = Floor {
+    let minimum = MinimumCount {
         name: "shards that ended".to_owned(),
         reached: ended.iter().filter(|ended| **ended).count() as u64,
         needed: ended.len() as u64,
@@ -82,7 +82,7 @@ pub fn merge(files: &[(PathBuf, Results)]) -> Result<Campaign, MergeError> {
         // The shards ran in parallel, so the slowest one determines the wall time.
         wall_us: files.iter().filter_map(|(_, results)| results.wall_us).max().unwrap_or(0),
         jobs: files.iter().map(|(_, results)| results.origin.jobs).sum(),
-        floors: vec![floor],
+        floors: vec![minimum],
         scenarios: scenarios.into_iter().map(put).collect(),
     })
 }
@@ -108,8 +108,8 @@ fn whole(command: &str) -> String {
 /// Copies a run and trims its timeline, log and script. Results files from older versions may exceed the size limits.
 fn trimmed(run: &Run) -> Run {
     let mut run = run.clone();
-    if let Some(story) = &mut run.story {
-        story.trim();
+    if let Some(diagnostics) = &mut run.story {
+        diagnostics.trim();
     }
     run
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::diagnostics::Diagnostics;
 use crate::ledger::Ledger;
-use crate::story::Story;
 
 /// The result of a run, from best to worst.
 #[derive(
@@ -107,13 +107,13 @@ impl AddAssign for Counts {
 
 /// A minimum count, for example of crashes, that a campaign must reach to pass.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Floor {
+pub struct MinimumCount {
     pub name: String,
     pub reached: u64,
     pub needed: u64,
 }
 
-impl Floor {
+impl MinimumCount {
     pub fn holds(&self) -> bool {
         self.reached >= self.needed
     }
@@ -145,7 +145,7 @@ pub struct Campaign {
     pub wall_us: u64,
     /// Number of parallel runs.
     pub jobs: usize,
-    pub floors: Vec<Floor>,
+    pub floors: Vec<MinimumCount>,
     #[serde(default)]
     pub coverage: Vec<Coverage>,
     pub scenarios: Vec<Scenario>,
@@ -230,7 +230,7 @@ pub struct Run {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ledger: Option<Ledger>,
     /// The timeline, log and tables for the failure page. Only failed runs have them.
-    pub story: Option<Story>,
+    pub story: Option<Diagnostics>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

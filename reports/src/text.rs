@@ -1,7 +1,7 @@
 //! The text version of a failure page, for terminals.
 
+use crate::diagnostics::{Diagnostics, Plot};
 use crate::record::{Campaign, Finding, Run, Scenario, Verdict, When};
-use crate::story::{Plot, Story};
 use crate::text_table;
 
 /// Appends formatted text to a string.
@@ -49,7 +49,7 @@ pub(crate) fn times(campaign: &Campaign) -> String {
 
 /// Describes the binary by its commit, build profile and fingerprint. `None` if none of them is known.
 pub(crate) fn program(campaign: &Campaign, run: &Run) -> Option<String> {
-    let profile = run.story.as_ref().and_then(|story| story.profile.as_ref());
+    let profile = run.story.as_ref().and_then(|diagnostics| diagnostics.profile.as_ref());
     let words = [
         campaign.commit.as_ref().map(|commit| format!("commit {commit}")),
         profile.map(|profile| format!("{profile} profile")),
@@ -119,54 +119,54 @@ pub fn failure_text(campaign: &Campaign, scenario: &Scenario, run: &Run) -> Stri
             run.digest
         );
     }
-    if let Some(story) = &run.story {
-        story_text(&mut out, story);
+    if let Some(diagnostics) = &run.story {
+        diagnostics_text(&mut out, diagnostics);
     }
     out
 }
 
-fn story_text(out: &mut String, story: &Story) {
-    if let Some(shrunk) = &story.shrunk {
+fn diagnostics_text(out: &mut String, diagnostics: &Diagnostics) {
+    if let Some(shrunk) = &diagnostics.shrunk {
         put!(out, "\nshrunk script: {} with seed {}\n", shrunk.script, shrunk.seed);
         put!(out, "  before: {}\n  after:  {}\n", shrunk.before, shrunk.after);
         if !shrunk.faults.rows.is_empty() {
             text_table::aligned(out, &shrunk.faults);
         }
-    } else if let Some(command) = &story.shrink_command {
+    } else if let Some(command) = &diagnostics.shrink_command {
         put!(out, "shrink: {command}\n");
     }
-    plot(out, &story.plot);
-    if !story.log.is_empty() {
+    plot(out, &diagnostics.plot);
+    if !diagnostics.log.is_empty() {
         out.push_str("\nevents around the finding\n");
-        for line in &story.log {
+        for line in &diagnostics.log {
             put!(out, "  {line}\n");
         }
     }
-    for section in &story.sections {
+    for section in &diagnostics.sections {
         put!(out, "\n{}\n", section.title.to_lowercase());
         text_table::aligned(out, &section.table);
         put!(out, "  {}\n", section.note);
     }
-    if let Some(then) = &story.members_then {
+    if let Some(then) = &diagnostics.members_then {
         put!(out, "\nmembers at {} s, at the time of the finding\n", seconds(then.at_us));
         text_table::aligned(out, &then.table);
     }
-    if !story.members.rows.is_empty() {
+    if !diagnostics.members.rows.is_empty() {
         out.push_str("\nmembers at the end\n");
-        text_table::aligned(out, &story.members);
+        text_table::aligned(out, &diagnostics.members);
     }
-    if !story.ledger.rows.is_empty() {
+    if !diagnostics.ledger.rows.is_empty() {
         out.push_str("\nassumptions of this run\n");
-        text_table::aligned(out, &story.ledger);
+        text_table::aligned(out, &diagnostics.ledger);
     }
-    if !story.statistics.is_empty() {
+    if !diagnostics.statistics.is_empty() {
         out.push_str("\nstatistics\n");
-        for (name, value) in &story.statistics {
+        for (name, value) in &diagnostics.statistics {
             put!(out, "  {name}: {value}\n");
         }
     }
-    if !story.script.is_empty() {
-        put!(out, "\nthe run as a script\n\n{}", story.script);
+    if !diagnostics.script.is_empty() {
+        put!(out, "\nthe run as a script\n\n{}", diagnostics.script);
     }
 }
 

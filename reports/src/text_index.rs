@@ -1,9 +1,9 @@
 //! The index page of a campaign as text, for terminals.
 
+use crate::diagnostics::Table;
 use crate::failed_runs::{Failed, failed};
 use crate::record::{Campaign, Coverage, Scenario};
 use crate::skipped_steps::{SparedSteps, spared_steps};
-use crate::story::Table;
 use crate::text::{grouped, put, times};
 use crate::text_table;
 
@@ -42,9 +42,14 @@ fn section(out: &mut String, title: &str, columns: &[&str], rows: Vec<Vec<String
 }
 
 fn floors(out: &mut String, campaign: &Campaign) {
-    let row = |floor: &crate::record::Floor| {
-        let mark = if floor.holds() { "" } else { "TOO FEW" };
-        vec![floor.name.clone(), grouped(floor.reached), grouped(floor.needed), mark.to_owned()]
+    let row = |minimum: &crate::record::MinimumCount| {
+        let mark = if minimum.holds() { "" } else { "TOO FEW" };
+        vec![
+            minimum.name.clone(),
+            grouped(minimum.reached),
+            grouped(minimum.needed),
+            mark.to_owned(),
+        ]
     };
     let rows = campaign.floors.iter().map(row).collect();
     section(out, "required minimums", &["what", "reached", "at least", ""], rows);

@@ -1,6 +1,6 @@
 //! Prints tables for terminals.
 
-use crate::story::Table;
+use crate::diagnostics::Table;
 use crate::text::put;
 
 /// Prints a table with columns as wide as their widest cell.

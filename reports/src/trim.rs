@@ -5,7 +5,7 @@
 
 use serde::Serialize;
 
-use crate::story::{LaneGroup, Story, Tone};
+use crate::diagnostics::{Diagnostics, LaneGroup, Tone};
 
 /// Size limit for all shapes of a timeline, in bytes of JSON. This is roughly what fits on a page.
 const SHAPES_MAX: usize = 200_000;
@@ -36,7 +36,7 @@ struct Shape {
     place: usize,
 }
 
-impl Story {
+impl Diagnostics {
     /// Trims the timeline, log and script to their size limits, and notes the omissions in `left_out`. A second call
     /// changes nothing.
     pub fn trim(&mut self) {
@@ -164,7 +164,7 @@ fn trim_lines(lines: &mut Vec<String>, bytes_max: usize) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::story::{Bar, Lane, Mark, Timeline};
+    use crate::diagnostics::{Bar, Lane, Mark, Timeline};
 
     const SECOND: u64 = 1_000_000;
 
@@ -179,7 +179,7 @@ mod tests {
     }
 
     /// A run of one minute, with an operation every millisecond and a finding in the middle.
-    fn story() -> Story {
+    fn diagnostics() -> Diagnostics {
         let busy = (0..60_000).map(|at| bar(at * 1_000, Tone::Good)).collect();
         let lanes = vec![
             lane(LaneGroup::Fault, vec![bar(SECOND, Tone::Fault)]),
@@ -187,59 +187,67 @@ mod tests {
             lane(LaneGroup::Client, vec![bar(2 * SECOND, Tone::Witness)]),
         ];
         let timeline = Timeline { end_us: 60 * SECOND, lanes };
-        Story { timeline, focus: Some((30 * SECOND, 30 * SECOND + 500_000)), ..Story::default() }
+        Diagnostics {
+            timeline,
+            focus: Some((30 * SECOND, 30 * SECOND + 500_000)),
+            ..Diagnostics::default()
+        }
     }
 
     #[test]
     fn trimming_keeps_shapes_near_the_finding_and_counts_the_rest() {
-        let mut story = story();
-        story.trim();
-        let size = serde_json::to_vec(&story).unwrap().len();
+        let mut diagnostics = diagnostics();
+        diagnostics.trim();
+        let size = serde_json::to_vec(&diagnostics).unwrap().len();
         assert!(size < SHAPES_MAX + 2_000, "{size} bytes");
-        let [fault, busy, witness] = &story.timeline.lanes[..] else { panic!("three lanes stay") };
+        let [fault, busy, witness] = &diagnostics.timeline.lanes[..] else {
+            panic!("three lanes stay")
+        };
         assert_eq!((fault.bars.len(), fault.marks.len()), (1, 1));
         assert_eq!(witness.bars.len(), 1);
         let near = busy.bars.iter().filter(|bar| bar.from_us.abs_diff(30 * SECOND) <= 500_000);
         assert!(near.count() > 500, "all bars near the finding are kept");
         assert!(busy.bars.is_sorted_by_key(|bar| bar.from_us));
         let left = 60_000 - busy.bars.len() + 2 - busy.marks.len() - witness.marks.len();
-        let [note] = &story.left_out[..] else { panic!("{:?}", story.left_out) };
+        let [note] = &diagnostics.left_out[..] else { panic!("{:?}", diagnostics.left_out) };
         assert!(note.ends_with(&format!("({})", crate::text::grouped(left as u64))), "{note}");
-        let once = story.clone();
-        story.trim();
-        assert_eq!(story, once);
+        let once = diagnostics.clone();
+        diagnostics.trim();
+        assert_eq!(diagnostics, once);
     }
 
     #[test]
     fn hidden_shapes_are_trimmed_before_distant_ones() {
-        let mut story = story();
-        story.trim_to(500_000);
+        let mut diagnostics = diagnostics();
+        diagnostics.trim_to(500_000);
         // Operations are 1 ms apart and a pixel covers about 17 ms. Outside the window around the finding, only one
         // operation per pixel must be kept.
         let far = |bar: &&Bar| bar.from_us < 29 * SECOND;
-        let seen = story.timeline.lanes[1].bars.iter().filter(far).count();
+        let seen = diagnostics.timeline.lanes[1].bars.iter().filter(far).count();
         assert!((1_000..2_000).contains(&seen), "{seen}");
     }
 
     #[test]
-    fn a_story_within_the_limits_is_not_trimmed() {
-        let mut story = story();
-        story.timeline.lanes[1].bars.truncate(9);
-        story.log = vec!["1.000 something".to_owned(); 100];
-        story.script = "members 3\n".to_owned();
-        let whole = story.clone();
-        story.trim();
-        assert_eq!(story, whole);
+    fn a_diagnostics_within_the_limits_is_not_trimmed() {
+        let mut diagnostics = diagnostics();
+        diagnostics.timeline.lanes[1].bars.truncate(9);
+        diagnostics.log = vec!["1.000 something".to_owned(); 100];
+        diagnostics.script = "members 3\n".to_owned();
+        let whole = diagnostics.clone();
+        diagnostics.trim();
+        assert_eq!(diagnostics, whole);
     }
 
     #[test]
     fn a_long_script_loses_its_end_and_a_long_log_its_beginning() {
         let lines = (0..9_000).map(|line| format!("{line} something happened")).collect();
         let script = "\u{20AC}".repeat(90_000);
-        let mut story = Story { log: lines, script, ..Story::default() };
-        story.trim();
-        assert!(story.script.len() <= SCRIPT_MAX && story.script.len() > SCRIPT_MAX - 3);
-        assert_eq!(story.log.last().map(String::as_str), Some("8999 something happened"));
-        assert_eq!(story.left_out.len(), 2, "{:?}", story.left_out);
+        let mut diagnostics = Diagnostics { log: lines, script, ..Diagnostics::default() };
+        diagnostics.trim();
+        assert!(
+            diagnostics.script.len() <= SCRIPT_MAX && diagnostics.script.len() > SCRIPT_MAX - 3
+        );
+        assert_eq!(diagnostics.log.last().map(String::as_str), Some("8999 something happened"));
+        assert_eq!(diagnostics.left_out.len(), 2, "{:?}", diagnostics.left_out);
     }
 }

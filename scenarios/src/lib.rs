@@ -5,16 +5,15 @@
 //!
 //! The members come from `store/`, and the checkers in `jepsen-like` decide whether a history is correct.
 
+mod actor;
 pub mod campaign;
 pub mod cli;
 mod disk_calls;
 mod drill;
 pub mod explore;
-pub mod floor;
 pub mod library;
+pub mod minimum;
 mod mistake;
-pub mod mutants;
-mod oracle;
 pub mod panics;
 pub mod plan;
 pub mod run;
@@ -29,3 +28,5 @@ mod turning_point;
 pub mod workload;
 
 pub use jepsen_like::dice;
+pub use minimum as floor;
+pub use mutation as mutants;

@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use scenario_language::named;
 
+pub use crate::actor::Actor;
 pub use crate::drill::Drill;
-pub use crate::floor::{Counter, Floor};
+pub use crate::minimum::{Counter, Floor, MinimumCount};
 pub use crate::mistake::Mistake;
 pub use crate::sizes::Sizes;
 pub use crate::speeds::Speeds;
@@ -42,7 +43,7 @@ pub struct Plan {
     /// The steps, sorted by their earliest possible times.
     pub steps: Vec<Step>,
     /// The minimum counts. A run that does not reach them is inconclusive.
-    pub floors: Vec<Floor>,
+    pub floors: Vec<MinimumCount>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -97,7 +98,7 @@ pub struct ClusterPlan {
     pub quick_end: bool,
     /// What the operator does wrong after all other checks.
     pub mistake: Option<Mistake>,
-    /// The tasks for the healed cluster after all other checks. A plan with a mistake has none.
+    /// The names that turn on the actors; see [`has`](Self::has).
     pub drills: Vec<Drill>,
 }
 
@@ -135,13 +136,31 @@ impl Default for ClusterPlan {
 }
 
 impl ClusterPlan {
-    /// Whether clients must present certificates. Only the oracle knows that a certificate logs its client in.
+    pub fn has(&self, actor: Actor) -> bool {
+        self.drills.iter().any(|drill| drill.actors().contains(&actor))
+    }
+
+    pub(crate) fn actors(&self) -> impl Iterator<Item = Actor> {
+        Actor::ALL.iter().copied().filter(|actor| self.has(*actor))
+    }
+
+    pub(crate) fn add(&mut self, actor: Actor) {
+        if !self.has(actor) {
+            self.drills.push(actor.drill());
+        }
+    }
+
+    /// Whether clients must present certificates. The JSON gateway refuses them, and a proxy presents its own.
     pub(crate) fn certifies_clients(&self) -> bool {
-        self.tls && self.drills == [Drill::Oracle] && self.proxy.is_none() && !self.json
+        self.tls && self.has(Actor::Callers) && self.proxy.is_none() && !self.json
+    }
+
+    pub(crate) fn has_backups(&self) -> bool {
+        self.backups || self.has(Actor::Undo)
     }
 
     pub(crate) fn has_epilogue(&self) -> bool {
-        self.mistake.is_some() || !self.drills.is_empty()
+        self.mistake.is_some() || self.has(Actor::Undo) || self.has(Actor::Takeover)
     }
 }
 
@@ -150,7 +169,21 @@ impl Plan {
     pub fn has_leases(&self) -> bool {
         let Workload { holders, lockers, electors, .. } = self.workload;
         let grants = |step: &Step| matches!(step.action, Action::GrantLeases { .. });
-        holders + lockers + electors > 0 || self.steps.iter().any(grants)
+        holders + lockers + electors > 0 || self.has_callers() || self.steps.iter().any(grants)
+    }
+
+    /// The callers also act as the users.
+    pub(crate) fn has_callers(&self) -> bool {
+        self.cluster.has(Actor::Callers) || self.workload.users > 0
+    }
+
+    pub(crate) fn moves_clocks(&self) -> bool {
+        self.steps.iter().any(|step| {
+            matches!(
+                step.action,
+                Action::Machine(_, MachineFault::Drift { .. } | MachineFault::StepClock { .. })
+            )
+        })
     }
 
     pub(crate) fn accidents(&self) -> impl Iterator<Item = &Accident> {
@@ -169,9 +202,9 @@ impl Plan {
         self.steps.iter().any(|step| matches!(step.action, Action::Membership(_)))
     }
 
-    pub(crate) fn may_exceed_quota(&self) -> bool {
-        self.cluster.quota > 0
-            && self.steps.iter().any(|step| matches!(step.action, Action::Fill(_)))
+    pub(crate) fn may_lack_space(&self) -> bool {
+        let fills = self.steps.iter().any(|step| matches!(step.action, Action::Fill(_)));
+        (self.cluster.quota > 0 && fills) || self.cluster.has(Actor::Callers)
     }
 
     /// Whether a setting or a step replaces the default quota, which no run reaches.
@@ -196,6 +229,7 @@ impl Plan {
         self.steps
             .iter()
             .any(|step| matches!(step.action, Action::Upkeep(_, Maintenance::Defragment)))
+            || self.has_callers()
     }
 
     /// Whether any step adds, promotes, removes or replaces a member.

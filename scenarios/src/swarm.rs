@@ -5,15 +5,13 @@
 //!
 //! This technique is known as swarm testing. The `run` module executes the plans.
 //!
-//! Most seeds get a focused plan with one subject. Many get a short plan that mixes features, and a few get a long plan,
+//! Most seeds get a focused plan with one focus. Many get a short plan that mixes features, and a few get a long plan,
 //! for the states that only load and time produce. Others get a plan with accidents of volumes.
 
 mod accidents;
 mod data_corruption;
 mod disk_calls;
 mod disk_loss;
-mod drills;
-mod episodes;
 mod focused;
 mod kind;
 mod large_values;
@@ -21,6 +19,7 @@ mod maintenance;
 mod membership;
 mod misdirected_writes;
 mod mistakes;
+mod patterns;
 mod preemption;
 mod schedule;
 mod short;
@@ -36,8 +35,8 @@ use sim::random::{Source, Stream};
 
 pub use self::schedule::Schedule;
 use crate::dice::Dice;
-use crate::plan::{ClusterPlan, Counter, Floor, Mix, Plan, Workload};
-use crate::step::{Action, Step, StepKind, Who};
+use crate::plan::{ClusterPlan, Counter, MinimumCount, Mix, Plan, Workload};
+use crate::step::{Step, StepKind};
 
 /// The name of the random scenario.
 pub const NAME: &str = "swarm";
@@ -71,7 +70,7 @@ pub fn plan(seed: u64) -> Plan {
         1 => short_plan(seed),
         _ => long_plan(seed),
     };
-    // Mistakes and drills expect a member with unusable files to stop.
+    // The epilogue expects a member with unusable files to stop.
     plan.cluster.self_repair |=
         !plan.cluster.has_epilogue() && Dice::new(source(&streams, "self-repair")).percent(50);
     plan
@@ -82,7 +81,7 @@ pub fn accident_plan(seed: u64) -> Plan {
     accidents::plan(Dice::new(source(&Streams::new(seed), "swarm accidents")))
 }
 
-/// Draws a plan with a few clients and a few episodes.
+/// Draws a plan with a few clients and a few patterns.
 pub fn short_plan(seed: u64) -> Plan {
     short::plan(&Streams::new(seed))
 }
@@ -130,7 +129,7 @@ fn named_plan(
     mut steps: Vec<Step>,
 ) -> Plan {
     steps.sort_by_key(|step| *step.at.start());
-    let floors = vec![Floor { counter: Counter::Faults, at_least: 1 }];
+    let floors = vec![MinimumCount { counter: Counter::Faults, at_least: 1 }];
     let (name, about) = (NAME.to_owned(), ABOUT.to_owned());
     Plan { name, about, cluster, workload, duration, steps, floors }
 }
@@ -138,31 +137,6 @@ fn named_plan(
 fn sped_up(step: Step) -> Step {
     let at = Duration::from_millis((*step.at.start() / SPEED_UP).as_millis() as u64);
     Step { at: at..=at, ..step }
-}
-
-/// Keeps some of the first steps of `plan`, and continues with new episodes.
-pub(crate) fn with_new_ending(plan: &Plan, mut dice: Dice) -> Plan {
-    let mut steps = plan.steps[..dice.index(plan.steps.len() + 1)].to_vec();
-    let cut = steps.last().map_or(Duration::ZERO, |step| *step.at.end());
-    // The removed steps may have ended faults.
-    let repair = cut + dice.millis(1..=2_000);
-    steps.extend(
-        [Action::Heal, Action::Restart(Who::All)]
-            .map(|action| Step { at: repair..=repair, action }),
-    );
-    if plan.has_accidents() {
-        let (ending, duration) = accidents::steps(dice, plan.cluster.members, repair);
-        steps.extend(ending);
-        return Plan { steps, duration, ..plan.clone() };
-    }
-    let (ending, duration) = episodes::Episodes::draw(dice, &plan.cluster, &plan.workload);
-    steps.extend(
-        ending
-            .into_iter()
-            .map(|Step { at, action }| Step { at: cut + *at.start()..=cut + *at.end(), action }),
-    );
-    steps.sort_by_key(|step| *step.at.start());
-    Plan { steps, duration: repair.max(cut + duration), ..plan.clone() }
 }
 
 /// Returns the kinds of steps that occur in random plans and appear in coverage statistics.
@@ -278,16 +252,6 @@ mod tests {
         ]) {
             let count = plans.iter().filter(|plan| plan.contains(&format!("\n{setting} "))).count();
             assert!(count >= 10, "{count} of 1,500 short plans set {setting}");
-        }
-    }
-
-    #[test]
-    fn a_plan_with_a_new_ending_is_a_script() {
-        for seed in 0..300 {
-            let dice = super::Dice::new(super::source(&sim::Streams::new(seed), "test"));
-            let varied = super::with_new_ending(&plan(seed), dice);
-            assert_ne!(varied, plan(seed));
-            assert_eq!(parse(NAME, &varied.to_string()), Ok(varied));
         }
     }
 

@@ -19,22 +19,20 @@ const RARE_SCRIPTS: [&str; 4] = [
     "leases-expire-after-elections",
 ];
 
-/// The settings, steps, drills and mistakes of a plan, by their names.
+/// The settings, steps, actors and mistakes of a plan, by their names.
 fn features(plan: &Plan) -> BTreeSet<String> {
     let (text, cluster) = (plan.to_string(), &plan.cluster);
-    // `proxy` also names a drill, so that setting counts by its value.
-    let settings =
-        setting_words().filter(|word| *word != "proxy" && text.contains(&format!("\n{word} ")));
+    let settings = setting_words().filter(|word| text.contains(&format!("\n{word} ")));
     let names = settings
         .chain(plan.steps.iter().map(|step| step.action.kind().name()))
-        .chain(cluster.drills.iter().map(|drill| drill.name()))
+        .chain(cluster.actors().map(|actor| actor.name()))
         .chain(cluster.mistake.map(|mistake| mistake.name()))
         .chain(cluster.proxy.map(|proxy| proxy.name()))
         .chain(RARE_SCRIPTS.into_iter().filter(|name| *name == plan.name));
     names.map(str::to_owned).collect()
 }
 
-/// The features that the random plans have often enough. Omits drills and mistakes, because a random plan may leave
+/// The features that the random plans have often enough. Omits actors and mistakes, because a random plan may leave
 /// the cluster in no state for them.
 fn random_features() -> BTreeSet<String> {
     let without_ending = |seed| {
@@ -79,18 +77,18 @@ pub(crate) fn take(scripts: &mut Vec<Plan>) -> Vec<Plan> {
 mod tests {
     use super::*;
     use crate::library;
-    use crate::plan::{Drill, Mistake};
+    use crate::plan::{Actor, Mistake};
     use crate::run::{Options, RARE_STATES, simulate};
 
     #[test]
-    fn the_tour_has_every_drill_mistake_and_random_step() {
+    fn the_tour_has_every_actor_mistake_and_random_step() {
         let shown: BTreeSet<String> = take(&mut library::all().unwrap())
             .iter()
             .flat_map(features)
             .chain(random_features())
             .collect();
         let missing: Vec<&str> = (swarm::kinds().into_iter().map(|kind| kind.name()))
-            .chain(Drill::ALL.iter().map(|drill| drill.name()))
+            .chain(Actor::ALL.iter().map(|actor| actor.name()))
             .chain(Mistake::ALL.iter().map(|mistake| mistake.name()))
             .chain(["tls", "grpc", "json", "audit", "backups", "discovery", "users", "electors"])
             .chain(RARE_SCRIPTS)

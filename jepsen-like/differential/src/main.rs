@@ -4,6 +4,7 @@
 #![expect(clippy::print_stdout, reason = "the program prints its findings")]
 
 use std::io;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -13,8 +14,11 @@ use differential::generate::{Area, program};
 use differential::known_differences::{Hits, RULES};
 use differential::pair::{Pair, Setup};
 use differential::request::Request;
+use differential::session::Session;
 use differential::shrink::shrink;
 use differential::states::{self, State};
+use jepsen_like::calls::sequential;
+use jepsen_like::tcp::TcpWorld;
 
 /// Sends the same generated requests to detcd and etcd, and compares the answers.
 #[derive(Parser, Debug)]
@@ -65,6 +69,18 @@ enum Command {
         /// Random seed from which the requests are generated.
         #[arg(long, default_value_t = 1)]
         seed: u64,
+    },
+    /// Sends random calls to each server, and judges the answers by the simulator's model.
+    Model {
+        /// The first seed. Each seed gets new servers.
+        #[arg(long, default_value_t = 1)]
+        seed: u64,
+        /// The number of seeds.
+        #[arg(long, default_value_t = 20)]
+        seeds: u64,
+        /// The number of calls per seed.
+        #[arg(long, default_value_t = 1000)]
+        requests: usize,
     },
     /// Lists the known differences.
     Rules,
@@ -127,6 +143,9 @@ async fn main() -> ExitCode {
             replay(&setup, program(seed, number, area), &keep).await
         }
         Command::State { state, seed } => compare_in(&setup, state, seed).await,
+        Command::Model { seed, seeds, requests } => {
+            judge_by_model(&setup, seed..seed.saturating_add(seeds), requests).await
+        }
         Command::Rules => Ok(true),
     };
     match ended {
@@ -203,6 +222,26 @@ async fn compare_in(setup: &Setup, state: State, seed: u64) -> io::Result<bool> 
     }
     println!("{} answers, {findings} with an unexplained difference", answers.len());
     show_hits(&hits);
+    Ok(findings == 0)
+}
+
+async fn judge_by_model(setup: &Setup, seeds: Range<u64>, requests: usize) -> io::Result<bool> {
+    let flags = ["--bcrypt-cost=4", "--unsafe-no-fsync"].map(String::from);
+    let (mut answers, mut findings) = (0, 0);
+    for seed in seeds {
+        for (name, binary) in [("etcd", &setup.etcd), ("detcd", &setup.detcd)] {
+            let session = Session::start(binary, &setup.folder, &flags).await?;
+            let world = TcpWorld::new(seed, vec![session.address().to_owned()]);
+            match sequential::run(world, requests).await.map(|calls| calls.count()) {
+                Ok((responses, errors)) => answers += responses + errors,
+                Err(problem) => {
+                    findings += 1;
+                    println!("{name}, seed {seed}: {}\n  {}", problem.summary, problem.details);
+                }
+            }
+        }
+    }
+    println!("{answers} answers, {findings} runs that differ from the model");
     Ok(findings == 0)
 }
 

@@ -43,6 +43,11 @@ impl Session {
         Ok(session)
     }
 
+    /// The client address as `host:port`.
+    pub fn address(&self) -> &str {
+        &self.server.address
+    }
+
     async fn restart(&mut self) -> io::Result<Fields> {
         self.server.restart()?;
         self.client = serving(&self.server).await?;

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde::Deserialize;
 
 use super::strict_serializability::{Committed, Owner};
@@ -28,8 +29,26 @@ struct Change {
     user: Option<String>,
     request: String,
     event: KvEventKind,
-    key: String,
+    #[serde(flatten)]
+    key: Key,
     lease: Option<String>,
+}
+
+#[derive(Debug, Deserialize)]
+enum Key {
+    #[serde(rename = "key")]
+    Text(String),
+    #[serde(rename = "key_base64")]
+    Base64(String),
+}
+
+impl Key {
+    fn bytes(&self) -> Vec<u8> {
+        match self {
+            Self::Text(text) => text.clone().into_bytes(),
+            Self::Base64(text) => BASE64_STANDARD.decode(text).unwrap_or_default(),
+        }
+    }
 }
 
 impl Change {
@@ -44,7 +63,7 @@ type Problem = (&'static str, String);
 /// What the audit logs are compared with.
 struct Truth<'a> {
     committed: &'a Committed<'a>,
-    /// The names of the users other than root, by their operations.
+    /// The names of the users other than root, by their operations. Empty if the history names no users.
     users: BTreeMap<OpId, String>,
 }
 
@@ -83,11 +102,11 @@ impl Truth<'_> {
         for line in text.lines() {
             let is_expected = match serde_json::from_str(line) {
                 Ok(Line::Change(change)) => {
-                    if is_excluded(change.key.as_bytes()) || !self.has(&change) {
+                    if is_excluded(&change.key.bytes()) || !self.has(&change) {
                         return Err(("TRUE", format!("has the wrong line {line}")));
                     }
                     let is_put = change.event == KvEventKind::Put;
-                    logged.insert((change.revision, change.key.into_bytes(), is_put)) || has_crashed
+                    logged.insert((change.revision, change.key.bytes(), is_put)) || has_crashed
                 }
                 Ok(Line::Gap { first, last, reason }) => {
                     gaps.push(first..=last);
@@ -127,7 +146,7 @@ impl Truth<'_> {
         // A transaction may put a key and then delete it.
         let changes = committed.state.changes_at(line.revision);
         let Some(change) = changes.iter().find(|change| {
-            change.kv.key.as_bytes() == line.key.as_bytes() && change.kind == line.event
+            change.kv.key.as_bytes() == line.key.bytes() && change.kind == line.event
         }) else {
             return false;
         };
@@ -165,6 +184,6 @@ impl Truth<'_> {
             Request::Range(_) | Request::Compact(_) | Request::Lease(_) => false,
         };
         let user = line.user.as_ref().filter(|name| **name != Login::root().name());
-        is_same_request && user == self.users.get(&writer.op)
+        is_same_request && (self.users.is_empty() || user == self.users.get(&writer.op))
     }
 }

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use super::strict_serializability::{Committed, Owner};
 use super::{Findings, Verdict, Violation};
 use crate::history::{
-    Blob, CompareTarget, KvEventKind, LeaseId, LockRequest, LockResponse, Micros, OpId, Operation,
-    Operations, Outcome, Request, RequestOp, Response, Seconds, lock_prefix,
+    Blob, CompareResult, CompareTarget, KvEventKind, LeaseId, LockRequest, LockResponse, Micros,
+    OpId, Operation, Operations, Outcome, Request, RequestOp, Response, Seconds, lock_prefix,
 };
 
 const CHECKER: &str = "lock";
@@ -41,7 +41,7 @@ pub fn check(operations: &Operations<'_>, committed: Option<&Committed<'_>>) -> 
     for holds in holds.values() {
         check_overlaps(holds, committed, &mut findings);
     }
-    check_tokens(committed, holds.keys(), &mut findings);
+    check_tokens(committed, &holds, &mut findings);
     findings.verdict()
 }
 
@@ -113,17 +113,17 @@ fn has_lost(hold: &Hold, by: i64, committed: &Committed<'_>) -> bool {
 }
 
 /// Checks that the fencing tokens of successful writes never decrease, for each lock.
-fn check_tokens<'a>(
+fn check_tokens(
     committed: &Committed<'_>,
-    names: impl Iterator<Item = &'a Blob>,
+    holds: &BTreeMap<Blob, Vec<Hold>>,
     findings: &mut Findings,
 ) {
-    let prefixes: Vec<Blob> = names.map(lock_prefix).collect();
-    let mut newest: BTreeMap<&Blob, (i64, OpId, i64)> = BTreeMap::new();
+    let mut newest: BTreeMap<Blob, (i64, OpId, i64)> = BTreeMap::new();
     for revision in committed.revisions() {
         let Some(operation) = committed.writer(revision) else { continue };
-        let Some((prefix, token)) = guarded(operation, &prefixes) else { continue };
-        let (highest, by, at) = *newest.entry(prefix).or_insert((token, operation.op, revision));
+        let Some((prefix, token)) = guarded(operation, holds) else { continue };
+        let (highest, by, at) =
+            *newest.entry(prefix.clone()).or_insert((token, operation.op, revision));
         if token < highest {
             let text = format!(
                 "operation {} wrote at revision {revision} with the token {token} of {prefix}, after \
@@ -138,14 +138,17 @@ fn check_tokens<'a>(
     }
 }
 
-/// If the write is conditional on owning a lock, returns the lock's key prefix and the fencing
-/// token.
-fn guarded<'a>(operation: &Operation<'_>, prefixes: &'a [Blob]) -> Option<(&'a Blob, i64)> {
+/// If the write is conditional on owning a lock, returns the lock's key prefix and the fencing token.
+fn guarded(operation: &Operation<'_>, holds: &BTreeMap<Blob, Vec<Hold>>) -> Option<(Blob, i64)> {
     let Request::Txn(txn) = operation.request else { return None };
-    let writes = txn.success.iter().any(|inner| matches!(inner, RequestOp::Put(_)));
-    txn.compare.iter().filter(|_| writes).find_map(|compare| {
-        let CompareTarget::Create(token) = compare.target else { return None };
-        let guards = |prefix: &&Blob| compare.key.as_bytes().starts_with(prefix.as_bytes());
-        Some((prefixes.iter().find(guards)?, token))
+    let only_reads = txn.failure.iter().all(|inner| matches!(inner, RequestOp::Range(_)));
+    txn.compare.iter().filter(|_| only_reads).find_map(|compare| {
+        let CompareTarget::Create(token @ 1..) = compare.target else { return None };
+        let is_meant = |hold: &Hold| {
+            hold.key == compare.key && hold.from <= operation.call && token <= hold.revision
+        };
+        let (name, _) = holds.iter().find(|(_, holds)| holds.iter().any(is_meant))?;
+        let is_exact = compare.result == CompareResult::Equal && compare.range_end.is_empty();
+        is_exact.then(|| (lock_prefix(name), token))
     })
 }

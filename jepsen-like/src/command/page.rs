@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use reports::{
-    Bar, Campaign, Counts, Finding, Lane, LaneGroup, Mark, Scenario, Story, Timeline, Tone,
+    Bar, Campaign, Counts, Diagnostics, Finding, Lane, LaneGroup, Mark, Scenario, Timeline, Tone,
     Verdict, grouped, micros,
 };
 
@@ -94,7 +94,7 @@ fn record(settings: &Settings, ran: &Ran) -> Campaign {
         wall_us: micros(ran.length),
         replay: command.clone(),
         findings,
-        story: Some(story(settings, ran)),
+        story: Some(diagnostics(settings, ran)),
         struck,
         ..reports::Run::default()
     };
@@ -172,7 +172,7 @@ fn quoted(text: &str) -> String {
     }
 }
 
-fn story(settings: &Settings, ran: &Ran) -> Story {
+fn diagnostics(settings: &Settings, ran: &Ran) -> Diagnostics {
     let end_us = micros(ran.length);
     let mut lanes = vec![Lane {
         group: LaneGroup::Finding,
@@ -190,12 +190,12 @@ fn story(settings: &Settings, ran: &Ran) -> Story {
             .collect();
         lanes.push(Lane { marks, ..lane(LaneGroup::Member, format!("member {number}"), own) });
     }
-    Story {
+    Diagnostics {
         timeline: Timeline { end_us, lanes },
         statistics: statistics(ran),
         charts: ran.samples.charts(&settings.limits),
         script: settings.script.clone(),
-        ..Story::default()
+        ..Diagnostics::default()
     }
 }
 

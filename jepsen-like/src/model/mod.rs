@@ -1,7 +1,7 @@
 //! The reference model computes the answers of a correct store. It follows only the rules of the
 //! API and shares no code with the store.
 //!
-//! A [`State`] keeps every change, so any past revision can be read and changes can be undone. The
+//! A [`Store`] has all state, and a [`State`] only the keys. It keeps every change, so any past revision can be read and changes can be undone. The
 //! memory for a state grows with the number of changes, because a compaction forbids reads but
 //! removes nothing.
 
@@ -12,10 +12,13 @@ mod read;
 mod span;
 mod state;
 mod step;
+mod store;
 mod valid;
 
 pub use difference::difference;
 pub use read::Unanswerable;
 pub use span::Span;
 pub use state::{Change, Savepoint, Savepoint as Mark, State};
+pub use store::{Accounts, Command, Grant, Requester, Store, Tables};
+pub(crate) use store::{Answer, Effect};
 pub use valid::{Invalid, OPERATIONS_MAX, validate};

@@ -9,7 +9,7 @@ use jepsen_like::http2::TcpChannel;
 use jepsen_like::workload::{RealWorld, Recorder, Session, World};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::tcp::TcpWorld;
+use jepsen_like::tcp::TcpWorld;
 
 /// Time limit of one request.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(10);

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use detcd_api::Client;
 use detcd_api::etcdserverpb::AuthenticateRequest;
+use detcd_api::{Client, Error};
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
@@ -53,7 +53,7 @@ pub(super) fn client<C: Channel>(channel: C, token: Token) -> Caller<C> {
     Client::new(InterceptedService::new(channel, token), http::Uri::from_static(ORIGIN))
 }
 
-/// Requests a token for a user. Without a login, returns an empty token.
+/// Requests a token for a user. Without a login, or while authentication is disabled, returns an empty token.
 pub(super) async fn authenticate<W: World>(
     machine: &W,
     channel: W::Channel,
@@ -65,6 +65,10 @@ pub(super) async fn authenticate<W: World>(
     let request = AuthenticateRequest { name: login.0.clone(), password: login.0.clone() };
     let mut auth = client.auth();
     let patience = patience + machine.slack();
-    let answer = machine.timeout(patience, auth.authenticate(request)).await.ok()?.ok()?;
-    Some(Token(Some(answer.into_inner().token.parse().ok()?)))
+    match machine.timeout(patience, auth.authenticate(request)).await.ok()? {
+        Ok(answer) => Some(Token(Some(answer.into_inner().token.parse().ok()?))),
+        Err(status) => {
+            (Error::from_status(&status) == Some(Error::AuthNotEnabled)).then(Token::default)
+        }
+    }
 }

@@ -224,10 +224,11 @@ impl<W: World> Session<W> {
         self.token.clone()
     }
 
-    /// If the server rejected the token as expired or outdated, drops the token and returns true.
+    /// If the server rejected the token as expired, outdated or missing, drops the token and returns true.
     pub(super) fn looked_at(&mut self, status: &Status) -> bool {
         let error = Error::from_status(status);
-        let is_unknown = matches!(error, Some(Error::InvalidAuthToken | Error::AuthOldRevision));
+        let is_unknown = matches!(error, Some(Error::InvalidAuthToken | Error::AuthOldRevision))
+            || (error == Some(Error::UserEmpty) && self.login.is_some());
         if is_unknown {
             self.token = None;
         }

@@ -4,13 +4,13 @@ use maud::{Markup, Render, html};
 
 use super::chart::chart;
 use super::size_limits::{
-    FINDINGS_MAX, LOG_MAX, SCRIPT_MAX, SECTIONS_MAX, SENTENCE_MAX, STORY_MAX, TABLE_MAX,
+    DIAGNOSTICS_MAX, FINDINGS_MAX, LOG_MAX, SCRIPT_MAX, SECTIONS_MAX, SENTENCE_MAX, TABLE_MAX,
     TIMELINE_MAX, TITLE_MAX, fit, fitting,
 };
 use super::timeline::{self, Drawing, View};
 use super::{badge, left_out, page, titled_table, verdict_class};
+use crate::diagnostics::{Diagnostics, Plot, PlotRow, Table};
 use crate::record::{Campaign, Finding, Run, Scenario};
-use crate::story::{Plot, PlotRow, Story, Table};
 use crate::text::{grouped, program, seconds, time_of};
 
 const OVERVIEW_PIXELS_PER_SECOND: f64 = 60.0;
@@ -23,25 +23,25 @@ pub fn failure_page(campaign: &Campaign, scenario: &Scenario, run: &Run) -> Stri
         h1 { (scenario.name) " · seed " (run.seed) " " (badge(run.verdict)) }
         p.faint { (fit(&scenario.about, SENTENCE_MAX)) }
         (verdict(campaign, run))
-        @if let Some(story) = &run.story {
-            (shrunk(story))
-            @if !story.plot.rows.is_empty() { (plot(&story.plot)) }
-            (timelines(story))
-            @for one in &story.charts { (chart(one)) }
-            @if !story.log.is_empty() { (log(&story.log)) }
-            @for section in story.sections.iter().take(SECTIONS_MAX) {
+        @if let Some(diagnostics) = &run.story {
+            (shrunk(diagnostics))
+            @if !diagnostics.plot.rows.is_empty() { (plot(&diagnostics.plot)) }
+            (timelines(diagnostics))
+            @for one in &diagnostics.charts { (chart(one)) }
+            @if !diagnostics.log.is_empty() { (log(&diagnostics.log)) }
+            @for section in diagnostics.sections.iter().take(SECTIONS_MAX) {
                 (table(&fit(&section.title, TITLE_MAX), &section.table))
                 p.faint { (fit(&section.note, TITLE_MAX)) }
             }
-            (left_out(story.sections.len().saturating_sub(SECTIONS_MAX), "further tables"))
-            @if let Some(then) = &story.members_then {
+            (left_out(diagnostics.sections.len().saturating_sub(SECTIONS_MAX), "further tables"))
+            @if let Some(then) = &diagnostics.members_then {
                 @let title = format!("Members at {} s, at the time of the finding", seconds(then.at_us));
                 (table(&title, &then.table))
             }
-            (table("Members at the end", &story.members))
-            (table("Assumptions of this run", &story.ledger))
-            (table("Statistics", &statistics(run, story)))
-            @if !story.script.is_empty() { (script(&story.script)) }
+            (table("Members at the end", &diagnostics.members))
+            (table("Assumptions of this run", &diagnostics.ledger))
+            (table("Statistics", &statistics(run, diagnostics)))
+            @if !diagnostics.script.is_empty() { (script(&diagnostics.script)) }
         }
     };
     page(&format!("{} seed {}", scenario.name, run.seed), &body)
@@ -82,9 +82,9 @@ fn finding(finding: &Finding) -> Markup {
     }
 }
 
-fn shrunk(story: &Story) -> Markup {
+fn shrunk(diagnostics: &Diagnostics) -> Markup {
     html! {
-        @if let Some(shrunk) = &story.shrunk {
+        @if let Some(shrunk) = &diagnostics.shrunk {
             h2 { "Shrunk script" }
             p {
                 // The leading `./` keeps a browser from reading the path as a URL with a scheme.
@@ -93,7 +93,7 @@ fn shrunk(story: &Story) -> Markup {
             }
             pre { "before: " (fit(&shrunk.before, TITLE_MAX)) "\nafter:  " (fit(&shrunk.after, TITLE_MAX)) }
             (table("Faults of the shrunk script", &shrunk.faults))
-        } @else if let Some(command) = &story.shrink_command {
+        } @else if let Some(command) = &diagnostics.shrink_command {
             p.faint { "Find a small script and the necessary faults:" }
             pre { (fit(command, SENTENCE_MAX)) }
         }
@@ -104,7 +104,7 @@ fn shrunk(story: &Story) -> Markup {
 fn plot(plot: &Plot) -> Markup {
     let mut order: Vec<usize> = (0..plot.rows.len()).collect();
     order.sort_by_key(|at| !plot.rows[*at].is_witness);
-    let (mut room, mut rows) = (STORY_MAX, vec![None; order.len()]);
+    let (mut room, mut rows) = (DIAGNOSTICS_MAX, vec![None; order.len()]);
     for at in order {
         let row = plot_row(&plot.rows[at]);
         if let Some(left) = room.checked_sub(row.0.len()) {
@@ -136,24 +136,24 @@ fn plot_row(row: &PlotRow) -> Markup {
     }
 }
 
-fn timelines(story: &Story) -> Markup {
-    let zoomed = story.focus.map(|(from, to)| {
+fn timelines(diagnostics: &Diagnostics) -> Markup {
+    let zoomed = diagnostics.focus.map(|(from, to)| {
         let view = View { window: from..to.max(from + 1), width: WIDTH, tint: None };
-        (from, to, timeline::draw(&story.timeline, &view, TIMELINE_MAX))
+        (from, to, timeline::draw(&diagnostics.timeline, &view, TIMELINE_MAX))
     });
     // The two timelines share one byte budget. The timeline of the whole run gets what the zoomed-in one leaves.
     let used = zoomed.as_ref().map_or(0, |(.., drawing)| drawing.svg.0.len().min(TIMELINE_MAX));
-    let end = story.timeline.end_us.max(1);
+    let end = diagnostics.timeline.end_us.max(1);
     let width = (end as f64 / 1e6 * OVERVIEW_PIXELS_PER_SECOND).clamp(WIDTH, 12_000.0);
-    let view = View { window: 0..end, width, tint: story.focus };
+    let view = View { window: 0..end, width, tint: diagnostics.focus };
     html! {
         @if let Some((from, to, drawing)) = &zoomed {
             h2 { "Around the finding: " (seconds(*from)) " s to " (seconds(*to)) " s" }
             (figure(drawing))
         }
         h2 { "The whole run" }
-        (figure(&timeline::draw(&story.timeline, &view, 2 * TIMELINE_MAX - used)))
-        @for what in &story.left_out { p.faint { "Left out: " (fit(what, SENTENCE_MAX)) "." } }
+        (figure(&timeline::draw(&diagnostics.timeline, &view, 2 * TIMELINE_MAX - used)))
+        @for what in &diagnostics.left_out { p.faint { "Left out: " (fit(what, SENTENCE_MAX)) "." } }
         (timeline::legend())
         p.faint { "Hover over a shape for its details." }
     }
@@ -201,12 +201,14 @@ fn table(title: &str, table: &Table) -> Markup {
     }
 }
 
-fn statistics(run: &Run, story: &Story) -> Table {
+fn statistics(run: &Run, diagnostics: &Diagnostics) -> Table {
     let mut rows: Vec<Vec<String>> = vec![vec!["real seconds".into(), seconds(run.wall_us)]];
     if run.simulated_us > 0 {
         rows.push(vec!["simulated seconds".into(), seconds(run.simulated_us)]);
         rows.push(vec!["event hash".into(), run.digest.clone()]);
     }
-    rows.extend(story.statistics.iter().map(|(name, value)| vec![name.clone(), value.clone()]));
+    rows.extend(
+        diagnostics.statistics.iter().map(|(name, value)| vec![name.clone(), value.clone()]),
+    );
     Table { columns: vec!["statistic".into(), "value".into()], rows }
 }

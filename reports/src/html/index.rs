@@ -35,11 +35,11 @@ pub fn index_page(campaign: &Campaign) -> String {
         pre { (campaign.command) }
         @if !campaign.floors.is_empty() {
             .tiles {
-                @for floor in &campaign.floors {
-                    .tile.short[!floor.holds()] {
-                        span { (floor.name) }
-                        b { (grouped(floor.reached)) }
-                        span { "at least " (grouped(floor.needed)) }
+                @for minimum in &campaign.floors {
+                    .tile.short[!minimum.holds()] {
+                        span { (minimum.name) }
+                        b { (grouped(minimum.reached)) }
+                        span { "at least " (grouped(minimum.needed)) }
                     }
                 }
             }

@@ -6,7 +6,7 @@ use super::px;
 use super::size_limits::{TITLE_MAX, fit};
 use super::stack::Stack;
 use super::timeline::{Place, View};
-use crate::story::{Bar, Lane, LaneGroup, Mark, Tone};
+use crate::diagnostics::{Bar, Lane, LaneGroup, Mark, Tone};
 
 /// A shape is drawn only if it ends at least this many pixels after the previous shape of the same colour. Closer
 /// shapes would look like one.

@@ -10,7 +10,7 @@ pub(super) const PAGE_MAX: usize = 1_000_000;
 /// The size limit of each of the two timelines.
 pub(super) const TIMELINE_MAX: usize = 240_000;
 /// The size limit of the table of events around the finding.
-pub(super) const STORY_MAX: usize = 120_000;
+pub(super) const DIAGNOSTICS_MAX: usize = 120_000;
 /// The size limit of the log excerpt around the finding.
 pub(super) const LOG_MAX: usize = 60_000;
 pub(super) const SCRIPT_MAX: usize = 60_000;
@@ -27,7 +27,7 @@ pub(super) const TITLE_MAX: usize = 400;
 /// the text between the parts.
 const _: () = assert!(
     FINDINGS_MAX
-        + STORY_MAX
+        + DIAGNOSTICS_MAX
         + 2 * TIMELINE_MAX
         + LOG_MAX
         + (5 + SECTIONS_MAX) * TABLE_MAX

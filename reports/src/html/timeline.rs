@@ -8,7 +8,7 @@ use super::shapes::{self, Shapes};
 use super::size_limits::{fit, shares};
 use super::stack::Stack;
 use super::{px, svg};
-use crate::story::{Lane, LaneGroup, Timeline, Tone};
+use crate::diagnostics::{Lane, LaneGroup, Timeline, Tone};
 
 const NAMES: f64 = 150.0;
 const LANE: f64 = 20.0;

@@ -91,7 +91,7 @@ fn shards_make_the_campaign_that_one_process_would_have_made() {
     assert_eq!(campaign.scenarios[0].about, "Everything from the seed.");
     assert_eq!(campaign.scenarios[0].verdict(), Verdict::Violation);
     assert_eq!(campaign.runs().nth(3).unwrap().findings[0].message, "lost");
-    assert!(campaign.floors.iter().all(reports::Floor::holds), "{:?}", campaign.floors);
+    assert!(campaign.floors.iter().all(reports::MinimumCount::holds), "{:?}", campaign.floors);
     assert_eq!((campaign.wall_us, campaign.jobs), (77, 4));
     let repeats: Vec<_> = campaign.runs().map(|run| run.repeats).collect();
     assert_eq!(repeats, [None, None, None, None, Some(true), None]);
@@ -103,16 +103,16 @@ fn shards_make_the_campaign_that_one_process_would_have_made() {
 }
 
 #[test]
-fn a_missing_or_unfinished_shard_fails_the_completion_floor() {
+fn a_missing_or_unfinished_shard_fails_the_completion_minimum() {
     let folder = folder("missing");
     let (one, two) = (folder.join("one.jsonl"), folder.join("two.jsonl"));
     write(&one, &origin(Shard::new(0, 2).unwrap()), &[0, 2, 4], true);
-    let floor = |paths: &[&Path]| merge(&read(paths)).unwrap().floors[0].clone();
-    assert_eq!((floor(&[&one]).reached, floor(&[&one]).needed), (1, 2));
+    let minimum = |paths: &[&Path]| merge(&read(paths)).unwrap().floors[0].clone();
+    assert_eq!((minimum(&[&one]).reached, minimum(&[&one]).needed), (1, 2));
     write(&two, &origin(Shard::new(1, 2).unwrap()), &[1, 3], false);
-    assert!(!floor(&[&one, &two]).holds());
+    assert!(!minimum(&[&one, &two]).holds());
     write(&two, &origin(Shard::new(1, 2).unwrap()), &[1, 3, 5], true);
-    assert!(floor(&[&one, &two]).holds());
+    assert!(minimum(&[&one, &two]).holds());
 }
 
 #[test]

@@ -1,12 +1,12 @@
 //! The pages of a campaign that contains every kind of verdict and event.
 
 use reports::{
-    Bar, Campaign, Counts, Coverage, Finding, Floor, Lane, LaneGroup, Ledger, Mark, Plot, PlotRow,
-    Run, Scenario, Story, Table, TableAt, Timeline, Tone, Verdict, When, failure_page,
-    failure_text, index_page, index_text, junit,
+    Bar, Campaign, Counts, Coverage, Diagnostics, Finding, Lane, LaneGroup, Ledger, Mark,
+    MinimumCount, Plot, PlotRow, Run, Scenario, Table, TableAt, Timeline, Tone, Verdict, When,
+    failure_page, failure_text, index_page, index_text, junit,
 };
 
-fn story() -> Story {
+fn diagnostics() -> Diagnostics {
     let bar = |from_us, to_us, tone, title: &str| Bar {
         from_us,
         to_us,
@@ -49,7 +49,7 @@ fn story() -> Story {
             vec![mark(2_111_000, Tone::Event, "put a"), mark(2_500_000, Tone::Witness, "gap")],
         ),
     ];
-    Story {
+    Diagnostics {
         timeline: Timeline { end_us: 12_000_000, lanes },
         focus: Some((2_000_000, 2_600_000)),
         profile: Some("dev".into()),
@@ -66,7 +66,7 @@ fn story() -> Story {
         statistics: vec![("operations".into(), "3".into())],
         script: "members 3\nat 2s partition {1} {2 3}\n".into(),
         log: vec!["2.100 client 1 put a".into()],
-        ..Story::default()
+        ..Diagnostics::default()
     }
 }
 
@@ -90,7 +90,7 @@ fn plot() -> Plot {
 }
 
 fn campaign() -> Campaign {
-    let run = |seed, verdict, story| Run {
+    let run = |seed, verdict, diagnostics| Run {
         seed,
         verdict,
         counts: Counts { operations: 1_234, acknowledged: 100, ..Counts::default() },
@@ -113,7 +113,7 @@ fn campaign() -> Campaign {
             counts: [("kills <all>".to_owned(), 2_000 + seed)].into(),
             limits: [("ppm".to_owned(), 50 + seed)].into(),
         }),
-        story,
+        story: diagnostics,
         ..Run::default()
     };
     Campaign {
@@ -124,7 +124,7 @@ fn campaign() -> Campaign {
         verdict: Verdict::Violation,
         wall_us: 120_000,
         jobs: 2,
-        floors: vec![Floor { name: "crashes".into(), reached: 1, needed: 2 }],
+        floors: vec![MinimumCount { name: "crashes".into(), reached: 1, needed: 2 }],
         coverage: vec![
             Coverage { group: "fault".into(), name: "kill".into(), runs: 2, times: 5 },
             Coverage { group: "state".into(), name: "two <leaders>".into(), runs: 0, times: 0 },
@@ -134,7 +134,7 @@ fn campaign() -> Campaign {
             about: "A deposed leader must not answer.".into(),
             runs: vec![
                 run(0, Verdict::Pass, None),
-                run(1, Verdict::Violation, Some(story())),
+                run(1, Verdict::Violation, Some(diagnostics())),
                 run(2, Verdict::Inconclusive, None),
                 run(3, Verdict::HarnessError, None),
             ],
@@ -256,7 +256,7 @@ fn junit_is_never_green_when_too_little_happened() {
     let mut campaign = campaign();
     let failures = |campaign: &Campaign| junit(campaign).matches("<failure").count();
     campaign.scenarios.clear();
-    campaign.floors = vec![Floor { name: "crashes".to_owned(), reached: 3, needed: 3 }];
+    campaign.floors = vec![MinimumCount { name: "crashes".to_owned(), reached: 3, needed: 3 }];
     campaign.verdict = Verdict::Pass;
     assert_eq!(failures(&campaign), 0);
     campaign.verdict = Verdict::Inconclusive;
@@ -284,13 +284,13 @@ fn overlapping_faults_are_drawn_in_separate_rows() {
         label: text.to_owned(),
         title: text.to_owned(),
     };
-    let mut story = story();
+    let mut diagnostics = diagnostics();
     let second = 1_000_000;
-    story.focus = None;
-    story.timeline.lanes[0].bars =
+    diagnostics.focus = None;
+    diagnostics.timeline.lanes[0].bars =
         vec![bar(second, 9 * second, "cut one"), bar(2 * second, 8 * second, "cut two")];
-    story.timeline.lanes[0].bars.extend((0..9).map(|_| bar(3 * second, 4 * second, "delay")));
-    let (page, _) = pages_with(story);
+    diagnostics.timeline.lanes[0].bars.extend((0..9).map(|_| bar(3 * second, 4 * second, "delay")));
+    let (page, _) = pages_with(diagnostics);
     let top = |text: &str| {
         let end = page.find(&format!("<title>{text}")).expect("the bar is drawn");
         let (_, rest) = page[..end].rsplit_once(" y=\"").expect("the bar has a y coordinate");
@@ -324,8 +324,8 @@ fn reports_show_the_time_of_a_finding() {
         columns: vec!["member".into(), "role".into()],
         rows: vec![vec!["1".into(), cell.into()]],
     };
-    let story = run.story.as_mut().expect("a failed run has details");
-    story.members_then = Some(TableAt { at_us: 5_010_000, table: table("down") });
+    let diagnostics = run.story.as_mut().expect("a failed run has details");
+    diagnostics.members_then = Some(TableAt { at_us: 5_010_000, table: table("down") });
     let found = Bar {
         from_us: 2_000_000,
         to_us: Some(5_010_000),
@@ -335,7 +335,7 @@ fn reports_show_the_time_of_a_finding() {
     };
     let lane =
         Lane { group: LaneGroup::Finding, name: "found".into(), bars: vec![found], marks: vec![] };
-    story.timeline.lanes.insert(0, lane);
+    diagnostics.timeline.lanes.insert(0, lane);
     let (page, text) = failure_pages(&campaign);
     assert_balanced(&page);
     let when = "from 2.000 s on, noticed at 5.010 s";
@@ -384,7 +384,7 @@ fn a_truncated_failure_list_keeps_runs_with_a_page() {
     let runs = &mut campaign.scenarios[0].runs;
     let failed = runs[3].clone();
     runs.extend((10..1_000).map(|seed| Run { seed, ..failed.clone() }));
-    runs.push(Run { seed: 1_000, story: Some(story()), ..failed });
+    runs.push(Run { seed: 1_000, story: Some(diagnostics()), ..failed });
     let page = index_page(&campaign);
     assert!(page.contains("stale-read-1.html") && page.contains("stale-read-1000.html"));
     assert!(page.contains("Left out: further runs that did not pass (694)"));
@@ -436,7 +436,7 @@ fn a_text_page_omits_later_findings_and_says_where_they_are() {
 
     run.story = None;
     let note = reports::omitted_findings(&run).expect("there are later findings");
-    assert!(note.ends_with("see campaign.json"), "a run without a story has no page: {note}");
+    assert!(note.ends_with("see campaign.json"), "a run without a diagnostics has no page: {note}");
 }
 
 #[test]
@@ -451,10 +451,10 @@ fn a_text_page_shows_independent_findings() {
     }
 }
 
-/// The HTML page and the text page of a failed run with this story.
-fn pages_with(story: Story) -> (String, String) {
+/// The HTML page and the text page of a failed run with this diagnostics.
+fn pages_with(diagnostics: Diagnostics) -> (String, String) {
     let mut campaign = campaign();
-    campaign.scenarios[0].runs[1].story = Some(story);
+    campaign.scenarios[0].runs[1].story = Some(diagnostics);
     failure_pages(&campaign)
 }
 
@@ -467,7 +467,7 @@ fn the_link_to_a_shrunk_script_is_always_a_relative_path() {
         after: "<few>".into(),
         faults: Table { columns: vec!["fault".into()], rows: vec![vec!["kill <9>".into()]] },
     };
-    let (page, text) = pages_with(Story { shrunk: Some(shrunk), ..story() });
+    let (page, text) = pages_with(Diagnostics { shrunk: Some(shrunk), ..diagnostics() });
     assert_balanced(&page);
     assert!(page.contains("href=\"./data:&quot;&lt;x&gt;\""), "{page}");
     assert!(page.contains("kill &lt;9&gt;") && text.contains("kill <9>"), "{text}");
@@ -477,7 +477,7 @@ fn the_link_to_a_shrunk_script_is_always_a_relative_path() {
 fn sections_appear_as_text_on_both_pages() {
     let table = Table { columns: vec!["event".into()], rows: vec![vec!["<cell>".into()]] };
     let section = reports::Section { title: "<name>".into(), note: "<note>".into(), table };
-    let (page, text) = pages_with(Story { sections: vec![section], ..story() });
+    let (page, text) = pages_with(Diagnostics { sections: vec![section], ..diagnostics() });
     for word in ["name", "note", "cell"] {
         assert!(page.contains(&format!("&lt;{word}&gt;")), "{page}");
         assert!(text.contains(&format!("<{word}>")), "{text}");

@@ -1,8 +1,8 @@
 //! The pages of very large runs stay small.
 
 use reports::{
-    Bar, Campaign, Finding, Lane, LaneGroup, Mark, Plot, PlotRow, Run, Scenario, Shrunk, Story,
-    Table, Timeline, Tone, Verdict, failure_page,
+    Bar, Campaign, Diagnostics, Finding, Lane, LaneGroup, Mark, Plot, PlotRow, Run, Scenario,
+    Shrunk, Table, Timeline, Tone, Verdict, failure_page,
 };
 
 /// The maximum size of the page of a failed run.
@@ -71,7 +71,7 @@ fn large_run() -> Run {
         digest: "00ff/12".into(),
         replay: format!("cargo sim -- run large --seed 1 {}", long_text(100_000)),
         findings: (0..50).map(finding).collect(),
-        story: Some(Story {
+        story: Some(Diagnostics {
             timeline: Timeline { end_us: END_US, lanes: lanes.collect() },
             focus: Some((END_US / 2 - 5_000_000, END_US / 2 + 5_000_000)),
             plot: Plot {
@@ -101,7 +101,7 @@ fn large_run() -> Run {
             ],
             script: long_text(2_000_000),
             log: vec![long_text(5_000); 10_000],
-            ..Story::default()
+            ..Diagnostics::default()
         }),
         ..Run::default()
     }
@@ -159,6 +159,6 @@ fn a_small_run_is_shown_in_full() {
     let mut run = large_run();
     run.findings.truncate(1);
     run.findings[0].details.truncate(2);
-    run.story = Some(Story { script: "members 3\n".into(), ..Story::default() });
+    run.story = Some(Diagnostics { script: "members 3\n".into(), ..Diagnostics::default() });
     assert!(!page_of(&run).contains("Left out"));
 }

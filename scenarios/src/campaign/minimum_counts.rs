@@ -1,8 +1,8 @@
-//! Minimum counts (floors) for a campaign, so that a campaign without activity cannot pass.
+//! Minimum counts for a campaign, so that a campaign without activity cannot pass.
 
-use reports::{Campaign, Floor};
+use reports::{Campaign, MinimumCount};
 
-use super::Subject;
+use super::Planner;
 use crate::plan::Counter;
 
 /// Counters that every campaign reports.
@@ -21,7 +21,7 @@ const STATED: [Counter; 10] = [
 
 /// The minimum total of a counter in this many random (swarm) runs. A single run may contribute 0.
 fn of_swarm(counter: Counter, runs: u64) -> u64 {
-    // Most plans have one subject, so the first runs may lack a kind of event by chance.
+    // Most plans have one focus, so the first runs may lack a kind of event by chance.
     let (per_hundred, first_runs) = match counter {
         Counter::Elections | Counter::Faults => (100, 1),
         Counter::Acks => (1_200, 50),
@@ -36,40 +36,40 @@ fn of_swarm(counter: Counter, runs: u64) -> u64 {
     one_each + runs.saturating_sub(first_runs) * per_hundred / 100
 }
 
-pub(super) fn of(subjects: &[&Subject], campaign: &Campaign) -> Vec<Floor> {
+pub(super) fn of(planners: &[&Planner], campaign: &Campaign) -> Vec<MinimumCount> {
     let counts = campaign.counts();
-    let counted = STATED.into_iter().map(|counter| Floor {
+    let counted = STATED.into_iter().map(|counter| MinimumCount {
         name: counter.title().to_owned(),
         reached: counter.of(&counts),
-        needed: needed(counter, subjects, campaign),
+        needed: needed(counter, planners, campaign),
     });
     counted.collect()
 }
 
 /// Returns the requirement that every script has run. It detects that a shard's results are missing. `None` if the
 /// campaign has fewer than two scripts.
-pub(super) fn scripts(subjects: &[&Subject], campaign: &Campaign) -> Option<Floor> {
-    let all = subjects.iter().zip(&campaign.scenarios);
-    let scripts = all.filter(|(subject, _)| matches!(subject, Subject::Script(_)));
+pub(super) fn scripts(planners: &[&Planner], campaign: &Campaign) -> Option<MinimumCount> {
+    let all = planners.iter().zip(&campaign.scenarios);
+    let scripts = all.filter(|(planner, _)| matches!(planner, Planner::Script(_)));
     let were_run: Vec<bool> = scripts.map(|(_, scenario)| !scenario.runs.is_empty()).collect();
-    Some(Floor {
+    Some(MinimumCount {
         name: "scripts that were run".to_owned(),
         reached: were_run.iter().filter(|was_run| **was_run).count() as u64,
         needed: were_run.len() as u64,
     })
-    .filter(|floor| floor.needed > 1)
+    .filter(|minimum| minimum.needed > 1)
 }
 
-fn needed(counter: Counter, subjects: &[&Subject], campaign: &Campaign) -> u64 {
-    let of_scenario = |(subject, scenario): (&&Subject, &reports::Scenario)| {
+fn needed(counter: Counter, planners: &[&Planner], campaign: &Campaign) -> u64 {
+    let of_scenario = |(planner, scenario): (&&Planner, &reports::Scenario)| {
         let runs = scenario.runs.len() as u64;
-        match subject {
-            Subject::Swarm => of_swarm(counter, runs),
-            Subject::Script(plan) => {
-                let floors = plan.floors.iter().filter(|floor| floor.counter == counter);
-                runs * floors.map(|floor| floor.at_least).max().unwrap_or(0)
+        match planner {
+            Planner::Swarm => of_swarm(counter, runs),
+            Planner::Script(plan) => {
+                let floors = plan.floors.iter().filter(|minimum| minimum.counter == counter);
+                runs * floors.map(|minimum| minimum.at_least).max().unwrap_or(0)
             }
         }
     };
-    subjects.iter().zip(&campaign.scenarios).map(of_scenario).sum()
+    planners.iter().zip(&campaign.scenarios).map(of_scenario).sum()
 }

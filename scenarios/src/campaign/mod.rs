@@ -5,14 +5,14 @@
 mod base_seed;
 mod coverage;
 mod determinism;
+mod diagnostics;
+mod diagnostics_quota;
 mod fault_assumptions;
 mod minimum_counts;
 mod ordered_results;
 mod pool;
 mod scenario_lookup;
 mod single_run;
-mod story;
-mod story_quota;
 mod tasks;
 mod watchdog;
 
@@ -20,23 +20,28 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use reports::{Campaign, Floor, Run, Scenario, Shard, Verdict};
+use reports::{Campaign, MinimumCount, Run, Scenario, Shard, Verdict};
 
 pub use self::base_seed::base_seed;
+pub(crate) use self::diagnostics::turning_point::sections as turning_point_sections;
+pub use self::diagnostics_quota::DiagnosticsQuota;
 use self::ordered_results::OrderedResults;
 pub use self::pool::for_each as each;
-pub use self::scenario_lookup::{Subject, UnknownScenario, find, scripted};
+pub use self::scenario_lookup::{Planner, UnknownScenario, find, scripted};
 pub use self::single_run::{Details, invocation, probe, record, run_and_locate, run_one};
 pub(crate) use self::single_run::{probe_branch, probe_history};
-pub(crate) use self::story::turning_point::sections as turning_point_sections;
-pub use self::story_quota::StoryQuota;
 use self::tasks::LongestRun;
 pub use self::tasks::{Batch, Until};
 pub use self::watchdog::Patience;
+// The names of earlier releases.
 pub(crate) use self::watchdog::Watchdog;
+pub use {DiagnosticsQuota as StoryQuota, Planner as Subject};
 
 /// The maximum number of inconclusive runs per thousand.
 const INCONCLUSIVE_PER_THOUSAND_MAX: usize = 10;
+
+/// The seeds that a sample tries for a script. By chance, a step may find the cluster in no state for it.
+const SCRIPT_ATTEMPTS: u64 = 3;
 
 /// Approximate limit on saved histories of failed runs, per scenario. A history can take tens of megabytes, and
 /// replaying its seed recreates it.
@@ -101,15 +106,17 @@ pub fn run(settings: &Settings, listener: &mut impl Listener) -> Campaign {
         }),
         |(number, task)| {
             let begin = Instant::now();
-            let subject = &settings.batches[task.batch].subject;
+            let batch = &settings.batches[task.batch];
+            let planner = &batch.subject;
             let failed = &failed[task.batch];
             let is_kept = failed.load(Ordering::Relaxed) < HISTORIES_MAX;
-            let name = || format!("{} --seed {}", subject.name(), task.seed);
+            let name = || format!("{} --seed {}", planner.name(), task.seed);
             let _leash = watchdog.as_ref().map(|watchdog| watchdog.begin(name()));
             let details = if is_kept { &settings.details } else { &no_histories };
-            let mut run = run_one(subject, task.seed, details);
+            let attempts = if batch.samples_a_script() { SCRIPT_ATTEMPTS } else { 1 };
+            let mut run = run_until_conclusive(planner, task.seed, attempts, details);
             if settings.reruns && (number + 1).is_multiple_of(determinism::EVERY) {
-                determinism::confirm(subject, &mut run);
+                determinism::confirm(planner, &mut run);
             }
             failed.fetch_add(u64::from(run.verdict != Verdict::Pass), Ordering::Relaxed);
             if settings.stops_at_first && run.verdict == Verdict::Violation {
@@ -132,30 +139,44 @@ pub fn run(settings: &Settings, listener: &mut impl Listener) -> Campaign {
         coverage: Vec::new(),
         scenarios: gathered.finish(listener),
     };
-    campaign.floors.extend(determinism::floor(&campaign));
+    campaign.floors.extend(determinism::minimum(&campaign));
     campaign.floors.extend(stopped(settings, &campaign));
     if enough.into_inner() {
         campaign.verdict = failure(&campaign).unwrap_or(Verdict::Pass);
     } else if settings.shard != Shard::WHOLE {
-        let unfinished =
-            campaign.runs().next().is_none() || campaign.floors.iter().any(|floor| !floor.holds());
+        let unfinished = campaign.runs().next().is_none()
+            || campaign.floors.iter().any(|minimum| !minimum.holds());
         let rest = if unfinished { Verdict::Inconclusive } else { Verdict::Pass };
         campaign.verdict = failure(&campaign).unwrap_or(rest);
     } else {
-        let subjects: Vec<&Subject> = settings.batches.iter().map(|batch| &batch.subject).collect();
+        let planners: Vec<&Planner> = settings.batches.iter().map(|batch| &batch.subject).collect();
         let is_sample = settings.batches.iter().any(Batch::may_omit_a_script);
-        judge(&mut campaign, &subjects, is_sample);
+        judge(&mut campaign, &planners, is_sample);
     }
     campaign
 }
 
+/// Tries the following seeds while the run is inconclusive.
+fn run_until_conclusive(planner: &Planner, seed: u64, attempts: u64, details: &Details) -> Run {
+    let run = run_one(planner, seed, details);
+    if run.verdict != Verdict::Inconclusive || attempts <= 1 {
+        return run;
+    }
+    let mut next = run_until_conclusive(planner, seed.wrapping_add(1), attempts - 1, details);
+    *next
+        .reached
+        .entry("a script was inconclusive, and got another seed".to_owned())
+        .or_default() += 1;
+    next
+}
+
 /// If the campaign was stopped before its minimum number of runs, returns that unmet requirement.
-fn stopped(settings: &Settings, campaign: &Campaign) -> Option<Floor> {
+fn stopped(settings: &Settings, campaign: &Campaign) -> Option<MinimumCount> {
     let name = "runs that were asked for".to_owned();
     let reached = campaign.runs().count() as u64;
     let needed = tasks::least(&settings.batches, settings.shard);
     let is_stopped = settings.stop.load(Ordering::Relaxed);
-    Some(Floor { name, reached, needed }).filter(|floor| is_stopped && !floor.holds())
+    Some(MinimumCount { name, reached, needed }).filter(|minimum| is_stopped && !minimum.holds())
 }
 
 /// Whether the campaign ran to its end, or reached its minimum number of runs before it was stopped.
@@ -163,19 +184,19 @@ pub fn is_whole(settings: &Settings, campaign: &Campaign) -> bool {
     stopped(settings, campaign).is_none()
 }
 
-/// Adds the coverage, minimum counts (floors) and verdict to a campaign that was merged from shards.
-pub fn judge_merged(campaign: &mut Campaign, subjects: &[&Subject]) {
-    campaign.floors.extend(determinism::floor(campaign));
-    judge(campaign, subjects, false);
+/// Adds the coverage, minimum counts and verdict to a campaign that was merged from shards.
+pub fn judge_merged(campaign: &mut Campaign, planners: &[&Planner]) {
+    campaign.floors.extend(determinism::minimum(campaign));
+    judge(campaign, planners, false);
 }
 
-/// Adds the minimum counts (floors), the coverage and the verdict to a complete campaign. With `is_sample`, the
+/// Adds the minimum counts, the coverage and the verdict to a complete campaign. With `is_sample`, the
 /// campaign may pass without having run every script.
-fn judge(campaign: &mut Campaign, subjects: &[&Subject], is_sample: bool) {
-    campaign.floors.extend(minimum_counts::scripts(subjects, campaign).filter(|_| !is_sample));
-    campaign.floors.extend(minimum_counts::of(subjects, campaign));
-    campaign.floors.extend(coverage::floor(subjects, campaign));
-    campaign.coverage = coverage::of(subjects, campaign);
+fn judge(campaign: &mut Campaign, planners: &[&Planner], is_sample: bool) {
+    campaign.floors.extend(minimum_counts::scripts(planners, campaign).filter(|_| !is_sample));
+    campaign.floors.extend(minimum_counts::of(planners, campaign));
+    campaign.floors.extend(coverage::minimum(planners, campaign));
+    campaign.coverage = coverage::of(planners, campaign);
     campaign.verdict = verdict(campaign);
 }
 
@@ -200,7 +221,7 @@ fn verdict(campaign: &Campaign) -> Verdict {
     if runs == 0
         || too_many
         || campaign.scenarios.iter().any(tests_nothing)
-        || !campaign.floors.iter().all(Floor::holds)
+        || !campaign.floors.iter().all(MinimumCount::holds)
     {
         return Verdict::Inconclusive;
     }
@@ -209,12 +230,12 @@ fn verdict(campaign: &Campaign) -> Verdict {
 
 #[cfg(test)]
 mod tests {
-    use reports::{Counts, Floor};
+    use reports::{Counts, MinimumCount};
 
     use super::*;
     use crate::plan::Counter;
 
-    fn campaign(verdicts: &[(Verdict, usize)], floors: Vec<Floor>) -> Campaign {
+    fn campaign(verdicts: &[(Verdict, usize)], floors: Vec<MinimumCount>) -> Campaign {
         let run = |verdict| Run {
             seed: 0,
             verdict,
@@ -277,20 +298,22 @@ mod tests {
     #[test]
     fn a_swarm_must_inject_faults_and_do_maintenance() {
         let idle = campaign(&[(Verdict::Pass, 400)], Vec::new());
-        let floors = minimum_counts::of(&[&Subject::Swarm], &idle);
+        let floors = minimum_counts::of(&[&Planner::Swarm], &idle);
         for counter in [Counter::Faults, Counter::Upkeep] {
-            assert!(floors.iter().any(|floor| floor.name == counter.title() && !floor.holds()));
+            assert!(
+                floors.iter().any(|minimum| minimum.name == counter.title() && !minimum.holds())
+            );
         }
     }
 
     #[test]
     fn a_single_swarm_run_needs_only_one_acknowledged_write() {
         let floors =
-            minimum_counts::of(&[&Subject::Swarm], &campaign(&[(Verdict::Pass, 1)], Vec::new()));
+            minimum_counts::of(&[&Planner::Swarm], &campaign(&[(Verdict::Pass, 1)], Vec::new()));
         let needed = floors
             .iter()
-            .filter(|floor| floor.needed > 0)
-            .map(|floor| (&*floor.name, floor.needed));
+            .filter(|minimum| minimum.needed > 0)
+            .map(|minimum| (&*minimum.name, minimum.needed));
         assert_eq!(needed.collect::<Vec<_>>(), [(Counter::Acks.title(), 1)]);
     }
 
@@ -303,8 +326,8 @@ mod tests {
 
     #[test]
     fn a_missed_minimum_count_is_inconclusive() {
-        let floor = |reached| vec![Floor { name: String::new(), reached, needed: 2 }];
-        assert_eq!(verdict(&campaign(&[(Verdict::Pass, 9)], floor(2))), Verdict::Pass);
-        assert_eq!(verdict(&campaign(&[(Verdict::Pass, 9)], floor(1))), Verdict::Inconclusive);
+        let minimum = |reached| vec![MinimumCount { name: String::new(), reached, needed: 2 }];
+        assert_eq!(verdict(&campaign(&[(Verdict::Pass, 9)], minimum(2))), Verdict::Pass);
+        assert_eq!(verdict(&campaign(&[(Verdict::Pass, 9)], minimum(1))), Verdict::Inconclusive);
     }
 }

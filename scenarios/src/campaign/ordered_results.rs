@@ -6,14 +6,14 @@ use std::time::Instant;
 use reports::{Run, Scenario, Verdict};
 
 use super::tasks::{Task, count, end};
-use super::{Listener, Progress, Settings, StoryQuota};
+use super::{DiagnosticsQuota, Listener, Progress, Settings};
 
 pub(super) struct OrderedResults {
     scenarios: Vec<Scenario>,
     /// Runs that finished out of order, by task number. They wait here until all earlier runs have finished.
     early: BTreeMap<usize, (Task, Run)>,
     next: usize,
-    stories: StoryQuota,
+    diagnostics: DiagnosticsQuota,
     /// The number of scenarios that were reported to the listener as done.
     told: usize,
     /// When the campaign's time is up, in real time. `None` means no limit.
@@ -32,7 +32,7 @@ impl OrderedResults {
             scenarios: settings.batches.iter().map(scenario).collect(),
             early: BTreeMap::new(),
             next: 0,
-            stories: StoryQuota::default(),
+            diagnostics: DiagnosticsQuota::default(),
             told: 0,
             end: end(&settings.batches),
             progress: Progress {
@@ -56,9 +56,9 @@ impl OrderedResults {
         self.progress.time_left = self.end.map(|end| end.saturating_duration_since(Instant::now()));
         self.progress.failed += u64::from(run.verdict != Verdict::Pass);
         self.progress.simulated_us += run.simulated_us;
-        // Only the first runs to finish keep their story (the timeline and tables for the report page), because stories
+        // Only the first runs to finish keep their diagnostics, because they
         // are large.
-        if run.story.is_some() && !self.stories.admits(task.batch) {
+        if run.story.is_some() && !self.diagnostics.admits(task.batch) {
             run.story = None;
         }
         listener.run_done(&self.scenarios[task.batch].name, &run, self.progress);
@@ -86,12 +86,12 @@ impl OrderedResults {
 
 #[cfg(test)]
 mod tests {
-    use reports::{Shard, Story};
+    use reports::{Diagnostics, Shard};
 
     use super::*;
-    use crate::campaign::{Batch, Details, Subject};
+    use crate::campaign::{Batch, Details, Planner};
 
-    /// A listener that collects the seeds of the runs that kept their `story`.
+    /// A listener that collects the seeds of the runs that kept their `diagnostics`.
     #[derive(Default)]
     struct Listening(Vec<u64>);
 
@@ -117,7 +117,7 @@ mod tests {
             spared: BTreeMap::new(),
             repeats: None,
             ledger: None,
-            story: Some(Story::default()),
+            story: Some(Diagnostics::default()),
         }
     }
 
@@ -126,7 +126,7 @@ mod tests {
         let settings = Settings {
             title: String::new(),
             command: String::new(),
-            batches: vec![Batch::all(Subject::Swarm, 0..8)],
+            batches: vec![Batch::all(Planner::Swarm, 0..8)],
             shard: Shard::WHOLE,
             jobs: 1,
             stops_at_first: false,

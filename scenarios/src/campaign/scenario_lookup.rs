@@ -9,7 +9,7 @@ use crate::swarm;
 
 #[derive(Debug, Clone)]
 #[expect(clippy::large_enum_variant, reason = "a process has a few dozen values")]
-pub enum Subject {
+pub enum Planner {
     /// One plan for all seeds.
     Script(Plan),
     /// Each seed has its own random plan.
@@ -26,7 +26,7 @@ pub enum UnknownScenario {
     Script { name: String, source: ParseErrors },
 }
 
-impl Subject {
+impl Planner {
     pub fn name(&self) -> &str {
         match self {
             Self::Script(plan) => &plan.name,
@@ -50,30 +50,31 @@ impl Subject {
 }
 
 /// All built-in scripted scenarios.
-pub fn scripted() -> Result<Vec<Subject>, UnknownScenario> {
+pub fn scripted() -> Result<Vec<Planner>, UnknownScenario> {
     let plans = library::all()
         .map_err(|(name, source)| UnknownScenario::Script { name: name.to_owned(), source })?;
-    Ok(plans.into_iter().map(Subject::Script).collect())
+    Ok(plans.into_iter().map(Planner::Script).collect())
 }
 
 /// Finds a scenario by its name or by the path of a script.
-pub fn find(name: &str) -> Result<Subject, UnknownScenario> {
+pub fn find(name: &str) -> Result<Planner, UnknownScenario> {
+    let name = library::RENAMED.iter().find(|(old, _)| *old == name).map_or(name, |(_, new)| new);
     if name == swarm::NAME {
-        return Ok(Subject::Swarm);
+        return Ok(Planner::Swarm);
     }
-    if let Some(subject) = scripted()?.into_iter().find(|subject| subject.name() == name) {
-        return Ok(subject);
+    if let Some(planner) = scripted()?.into_iter().find(|planner| planner.name() == name) {
+        return Ok(planner);
     }
     let path = Path::new(name);
     if path.extension().is_none_or(|extension| extension != "txt") {
-        let meant = suggestion(name, scripted()?.iter().map(Subject::name).chain([swarm::NAME]));
+        let meant = suggestion(name, scripted()?.iter().map(Planner::name).chain([swarm::NAME]));
         return Err(UnknownScenario::Name { name: name.to_owned(), meant });
     }
     let text = std::fs::read_to_string(path)
         .map_err(|source| UnknownScenario::File { path: name.to_owned(), source })?;
     let plan = parse(name, &text)
         .map_err(|source| UnknownScenario::Script { name: name.to_owned(), source })?;
-    Ok(Subject::Script(plan))
+    Ok(Planner::Script(plan))
 }
 
 #[cfg(test)]
@@ -82,8 +83,8 @@ mod tests {
 
     #[test]
     fn scenarios_are_found_by_name_and_nothing_else_is() {
-        for subject in scripted().unwrap() {
-            assert_eq!(find(subject.name()).unwrap().name(), subject.name());
+        for planner in scripted().unwrap() {
+            assert_eq!(find(planner.name()).unwrap().name(), planner.name());
         }
         assert_eq!(find("swarm").unwrap().name(), "swarm");
         let error = find("no-such-thing").expect_err("there is none").to_string();

@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use jepsen_like::history::{Event, History, Writer};
-use reports::{Counts, Finding, Run, Story, Verdict, failure_name};
+use reports::{Counts, Diagnostics, Finding, Run, Verdict, failure_name};
 
-use super::Subject;
+use super::Planner;
+use super::diagnostics;
 use super::fault_assumptions::ledger;
-use super::story;
 use crate::panics::{Judged, MEMBER_PANIC, Slot, is_of_member};
 use crate::plan::Plan;
 use crate::run::{self, Ran};
@@ -24,7 +24,7 @@ use crate::step::StepKind;
 pub struct Details {
     /// The log filter during the run, in the syntax of `RUST_LOG`.
     pub log: Option<String>,
-    /// Whether passing runs also keep their stories (the timeline, tables and log for a report page).
+    /// Whether passing runs also keep their diagnostics (the timeline, tables and log for a report page).
     pub keeps_passes: bool,
     /// The folder for the histories of runs that did not pass. `None` means that no history is saved.
     pub histories: Option<PathBuf>,
@@ -43,13 +43,13 @@ pub(super) fn profile() -> &'static str {
 
 /// Runs and judges one seed. A panic in a member's code is a violation, and any other panic is an error of the
 /// harness.
-pub fn run_one(subject: &Subject, seed: u64, details: &Details) -> Run {
-    run_and_locate(subject, seed, details).0
+pub fn run_one(planner: &Planner, seed: u64, details: &Details) -> Run {
+    run_and_locate(planner, seed, details).0
 }
 
 /// Like [`run_one`], but also returns how far the run got until its first finding.
-pub fn run_and_locate(subject: &Subject, seed: u64, details: &Details) -> (Run, Failure) {
-    let plan = subject.plan(seed);
+pub fn run_and_locate(planner: &Planner, seed: u64, details: &Details) -> (Run, Failure) {
+    let plan = planner.plan(seed);
     let mut failure = Failure { noticed: plan.duration, operations: 0 };
     let mut run = guarded(&plan, seed, |slot| {
         let log = details.log.clone();
@@ -64,17 +64,17 @@ pub fn run_and_locate(subject: &Subject, seed: u64, details: &Details) -> (Run, 
         failure = locate(&plan, &ran, &judged);
         record(&plan, seed, ran, judged, details)
     });
-    run.replay = format!("{} -- run {} --seed {seed}", invocation(), subject.name());
+    run.replay = format!("{} -- run {} --seed {seed}", invocation(), planner.name());
     if run.verdict == Verdict::Violation
-        && let Some(story) = &mut run.story
+        && let Some(diagnostics) = &mut run.story
     {
-        let name = subject.name().replace('\'', r"'\''");
-        story.shrink_command = Some(format!("{} -- shrink '{name}:{seed}'", invocation()));
+        let name = planner.name().replace('\'', r"'\''");
+        diagnostics.shrink_command = Some(format!("{} -- shrink '{name}:{seed}'", invocation()));
     }
     (run, failure)
 }
 
-/// Like [`run_and_locate`], but builds no story.
+/// Like [`run_and_locate`], but builds no diagnostics.
 pub fn probe(plan: &Plan, seed: u64) -> (Run, Failure) {
     probe_history(plan, seed, |_| ())
 }
@@ -130,8 +130,8 @@ fn guarded(plan: &Plan, seed: u64, work: impl FnOnce(&Slot) -> Run) -> Run {
 pub fn record(plan: &Plan, seed: u64, ran: Ran, mut judged: run::Judged, details: &Details) -> Run {
     let passed = judged.verdict == Verdict::Pass;
     let ledger = ledger(plan, &ran);
-    let story =
-        (!passed || details.keeps_passes).then(|| story::tell(plan, &ran, &judged, &ledger));
+    let diagnostics =
+        (!passed || details.keeps_passes).then(|| diagnostics::tell(plan, &ran, &judged, &ledger));
     if let Some(folder) = &details.histories
         && let Err(error) = replace_history(
             folder,
@@ -143,7 +143,7 @@ pub fn record(plan: &Plan, seed: u64, ran: Ran, mut judged: run::Judged, details
         let message = format!("the history could not be written: {error}");
         judged.findings.push(Finding::new("report", message));
     }
-    Run { ledger: Some(ledger), story, ..summary(seed, ran, judged) }
+    Run { ledger: Some(ledger), story: diagnostics, ..summary(seed, ran, judged) }
 }
 
 fn summary(seed: u64, ran: Ran, judged: run::Judged) -> Run {
@@ -213,10 +213,10 @@ fn panicked(plan: &Plan, seed: u64, slot: &Slot) -> Run {
         spared: BTreeMap::new(),
         repeats: None,
         ledger: None,
-        story: Some(Story {
+        story: Some(Diagnostics {
             script: plan.to_string(),
             profile: Some(profile().to_owned()),
-            ..Story::default()
+            ..Diagnostics::default()
         }),
     }
 }

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use reports::Shard;
 
-use super::Subject;
+use super::Planner;
 
 #[derive(Debug, Clone)]
 pub struct Batch {
-    pub subject: Subject,
+    pub subject: Planner,
     pub seeds: Range<u64>,
     /// The limit in real time. `None` means that all seeds are run.
     pub until: Option<Until>,
@@ -39,14 +39,18 @@ impl LongestRun {
 }
 
 impl Batch {
-    pub fn all(subject: Subject, seeds: Range<u64>) -> Self {
-        Self { subject, seeds, until: None }
+    pub fn all(planner: Planner, seeds: Range<u64>) -> Self {
+        Self { subject: planner, seeds, until: None }
     }
 
     /// Whether this batch is a script that may be skipped when the time is up.
     pub(super) fn may_omit_a_script(&self) -> bool {
-        let is_script = matches!(self.subject, Subject::Script(_));
-        is_script && self.until.is_some_and(|until| until.at_least == 0)
+        self.samples_a_script() && self.until.is_some_and(|until| until.at_least == 0)
+    }
+
+    /// Whether the campaign needs any conclusive run of a script, and not that of a certain seed.
+    pub(super) fn samples_a_script(&self) -> bool {
+        matches!(self.subject, Planner::Script(_)) && self.until.is_some()
     }
 
     /// The minimum number of seeds to run, summed over all shards.
@@ -108,7 +112,7 @@ mod tests {
     use super::*;
 
     fn batch(seeds: Range<u64>) -> Batch {
-        Batch::all(Subject::Swarm, seeds)
+        Batch::all(Planner::Swarm, seeds)
     }
 
     fn due(batches: &[Batch], shard: Shard) -> Vec<Task> {

@@ -76,7 +76,7 @@ pub(super) struct Check {
 pub(super) enum Command {
     /// Lists all scenarios.
     List,
-    /// Measures the tasks of the drill `budgets`, and prints the new content of scenarios/budgets.txt.
+    /// Measures the costs of fixed tasks, and prints the new content of benches/budgets/budgets.txt.
     Budgets,
     /// Prints a scenario as a script.
     Show {
@@ -139,7 +139,7 @@ pub(super) enum Command {
         #[arg(long, value_name = "REV")]
         base_seed: Option<String>,
     },
-    /// Varies the random scenarios that reach new protocol states, until the first failure or the time limit.
+    /// Runs the swarm until the first failure or the time limit.
     Explore {
         /// The time limit. The current round of runs still ends.
         #[arg(long = "for", value_name = "TIME", default_value = "10m")]
@@ -205,31 +205,7 @@ pub(super) enum Command {
     /// Plants known bugs (mutants) one at a time and counts the seeds needed to find each.
     ///
     /// Results go to `mutants.md` in the report folder, which is updated after each mutant.
-    Mutants {
-        /// Mutants to test [default: all].
-        names: Vec<String>,
-        /// The maximum number of seeds per campaign.
-        #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
-        seeds: u64,
-        /// The number of campaigns per mutant, each with its own seed range.
-        #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=100))]
-        campaigns: u64,
-        /// The first seed, or a string to hash into one, such as a commit ID [default: 0].
-        #[arg(long, value_name = "REV")]
-        base_seed: Option<String>,
-        /// Skip mutants with a result in the report folder for the same `--base-seed`, `--seeds` and `--campaigns`.
-        #[arg(long, conflicts_with = "check")]
-        resume: bool,
-        /// Search with the swarm, even if a patch names a script.
-        #[arg(long, conflicts_with_all = ["check", "rotate"])]
-        swarm: bool,
-        /// Only check that each patch applies and passes `cargo check`.
-        #[arg(long)]
-        check: bool,
-        /// Check that all patches apply and compile, then test N of them, picked by `--base-seed` or the commit hash.
-        #[arg(long, value_name = "N", conflicts_with_all = ["check", "names"])]
-        rotate: Option<usize>,
-    },
+    Mutants(mutation::PatchesCommand),
 }
 
 #[cfg(test)]

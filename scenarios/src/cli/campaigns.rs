@@ -16,7 +16,7 @@ use super::screen::{Screen, Times, complain, failures, say, summary};
 use super::signals;
 use super::values::{RunName, name_and_seeds};
 use crate::campaign::{
-    self, Batch, Details, Listener, Patience, Progress, Settings, StoryQuota, Subject, find,
+    self, Batch, Details, DiagnosticsQuota, Listener, Patience, Planner, Progress, Settings, find,
 };
 
 const SCRIPTED: &str = "scripted scenarios";
@@ -57,7 +57,7 @@ pub(super) fn swarm(
     seeds: Range<u64>,
     stops_at_first: bool,
 ) -> Result<Verdict, CommandError> {
-    let mut settings = settings(common, "swarm", vec![Subject::Swarm], seeds);
+    let mut settings = settings(common, "swarm", vec![Planner::Swarm], seeds);
     settings.stops_at_first = stops_at_first;
     report(common, settings, Screen::new())
 }
@@ -76,9 +76,9 @@ pub(super) fn run_single(
     run: &RunName,
     verbose: u8,
 ) -> Result<Campaign, CommandError> {
-    let (subject, seed) = (find(&run.scenario)?, run.seed);
-    let title = format!("{} seed {seed}", subject.name());
-    let mut settings = settings(common, &title, vec![subject], seed..seed + 1);
+    let (planner, seed) = (find(&run.scenario)?, run.seed);
+    let title = format!("{} seed {seed}", planner.name());
+    let mut settings = settings(common, &title, vec![planner], seed..seed + 1);
     settings.details.log = filter(verbose).map(str::to_owned);
     settings.details.keeps_passes = true;
     settings.details.histories = Some(common.report_dir.join(RUNS));
@@ -104,10 +104,10 @@ pub(super) fn jobs(common: &Common) -> usize {
     }
 }
 
-/// The settings of a campaign that runs the same seeds for every scenario in `subjects`.
-fn settings(common: &Common, title: &str, subjects: Vec<Subject>, seeds: Range<u64>) -> Settings {
-    let batch = |subject| Batch::all(subject, seeds.clone());
-    batches(common, title, subjects.into_iter().map(batch).collect())
+/// The settings of a campaign that runs the same seeds for every scenario in `planners`.
+fn settings(common: &Common, title: &str, planners: Vec<Planner>, seeds: Range<u64>) -> Settings {
+    let batch = |planner| Batch::all(planner, seeds.clone());
+    batches(common, title, planners.into_iter().map(batch).collect())
 }
 
 pub(super) fn batches(common: &Common, title: &str, batches: Vec<Batch>) -> Settings {
@@ -186,7 +186,7 @@ pub(super) fn conclude(
     campaign: &mut Campaign,
     times: Times,
 ) -> Result<Verdict, CommandError> {
-    keep_few_stories(campaign);
+    keep_few_diagnostics(campaign);
     failures(campaign);
     summary(campaign, times);
     let written = reports::write(folder, campaign).map_err(|source| {
@@ -218,8 +218,8 @@ impl Listener for SavingListener {
     }
 }
 
-fn keep_few_stories(campaign: &mut Campaign) {
-    let mut quota = StoryQuota::default();
+fn keep_few_diagnostics(campaign: &mut Campaign) {
+    let mut quota = DiagnosticsQuota::default();
     for (number, scenario) in campaign.scenarios.iter_mut().enumerate() {
         for run in scenario.runs.iter_mut().filter(|run| run.story.is_some()) {
             if !quota.admits(number) {

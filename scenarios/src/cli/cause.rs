@@ -36,8 +36,8 @@ pub(super) fn cause(
 
     let mut report = campaigns::run_single(common, run, 0)?;
     let runs = report.scenarios.iter_mut().flat_map(|scenario| &mut scenario.runs);
-    for story in runs.filter_map(|run| run.story.as_mut()) {
-        story.sections.splice(..0, sections.clone());
+    for diagnostics in runs.filter_map(|run| run.story.as_mut()) {
+        diagnostics.sections.splice(..0, sections.clone());
     }
     let verdict = campaigns::conclude(&common.report_dir.join(RUNS), &mut report, Times::Campaign)?;
     for Section { title, table, .. } in &sections {

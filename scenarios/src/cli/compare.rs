@@ -10,15 +10,15 @@ use super::arguments::Common;
 use super::campaigns::{jobs, named};
 use super::screen::say;
 use super::values::RunName;
-use crate::campaign::{Batch, Subject, each, find};
+use crate::campaign::{Batch, Planner, each, find};
 use crate::panics::Slot;
 use crate::run::{Options, Ran, simulate};
 use sim::trace::Digest;
 
 pub(super) fn hash(name: &str, seed: u64) -> Result<Verdict, CommandError> {
-    let subject = find(name)?;
-    let ran = quietly(&subject, seed, false)?;
-    say(&format!("{} seed {seed}: {}", subject.name(), ran.digest));
+    let planner = find(name)?;
+    let ran = quietly(&planner, seed, false)?;
+    say(&format!("{} seed {seed}: {}", planner.name(), ran.digest));
     Ok(Verdict::Pass)
 }
 
@@ -30,26 +30,26 @@ pub(super) fn determinism(
     names: &[String],
 ) -> Result<Verdict, CommandError> {
     let batches = if names.is_empty() {
-        vec![Batch::all(Subject::Swarm, seeds)]
+        vec![Batch::all(Planner::Swarm, seeds)]
     } else {
         named(names, &seeds)?
     };
-    let runs: Vec<(&Subject, u64)> = batches
+    let runs: Vec<(&Planner, u64)> = batches
         .iter()
         .flat_map(|batch| batch.seeds.clone().map(|seed| (&batch.subject, seed)))
         .collect();
     let mut differing = 0;
-    for ((subject, seed), digests) in runs.iter().zip(digests(common, &runs, times)) {
+    for ((planner, seed), digests) in runs.iter().zip(digests(common, &runs, times)) {
         let digests = digests?;
         let first = digests[0];
         match digests.iter().find(|digest| **digest != first) {
             Some(other) => {
                 differing += 1;
-                let place = place(subject, *seed, times)?;
-                say(&format!("{} seed {seed}: {first} and {other}: {place}", subject.name()));
+                let place = place(planner, *seed, times)?;
+                say(&format!("{} seed {seed}: {first} and {other}: {place}", planner.name()));
             }
             None if times > 2 => {
-                say(&format!("{} seed {seed}: {times} times {first}", subject.name()));
+                say(&format!("{} seed {seed}: {times} times {first}", planner.name()));
             }
             None => {}
         }
@@ -63,7 +63,7 @@ pub(super) fn determinism(
 /// runs precede the repetitions on their threads. This reveals state that leaks from one run to the next.
 fn digests(
     common: &Common,
-    runs: &[(&Subject, u64)],
+    runs: &[(&Planner, u64)],
     times: u32,
 ) -> Vec<Result<Vec<Digest>, CommandError>> {
     let tasks = (0..runs.len()).flat_map(|run| (0..times).map(move |_| run));
@@ -111,10 +111,10 @@ pub(super) fn diff(left: &RunName, right: &RunName) -> Result<Verdict, CommandEr
 
 /// Repeats a run whose hashes differed, and describes the first event that differs. Only these repetitions keep their
 /// events, because a run may have millions of them.
-fn place(subject: &Subject, seed: u64, times: u32) -> Result<String, CommandError> {
-    let first = quietly(subject, seed, true)?.recording;
+fn place(planner: &Planner, seed: u64, times: u32) -> Result<String, CommandError> {
+    let first = quietly(planner, seed, true)?.recording;
     for _ in 1..times {
-        let other = quietly(subject, seed, true)?.recording;
+        let other = quietly(planner, seed, true)?.recording;
         if let Some(difference) = first.first_difference(&other) {
             return Ok(difference.to_string());
         }
@@ -122,11 +122,11 @@ fn place(subject: &Subject, seed: u64, times: u32) -> Result<String, CommandErro
     Ok(format!("and {times} further runs that were recorded did not differ"))
 }
 
-fn quietly(subject: &Subject, seed: u64, is_recorded: bool) -> Result<Ran, CommandError> {
+fn quietly(planner: &Planner, seed: u64, is_recorded: bool) -> Result<Ran, CommandError> {
     let slot = Slot::default();
     slot.enter();
     let options = Options { is_recorded, panics: Some(slot.clone()), ..Options::default() };
-    let plan = subject.plan(seed);
+    let plan = planner.plan(seed);
     let attempt = panic::catch_unwind(AssertUnwindSafe(|| simulate(&plan, seed, &options)));
     Slot::leave();
     attempt.map_err(|_| CommandError::Panic(slot.first().unwrap_or_default()))

@@ -5,12 +5,12 @@ use reports::Verdict;
 use super::CommandError;
 use super::screen::say;
 use super::values::RunName;
-use crate::campaign::{Subject, find, scripted};
+use crate::campaign::{Planner, find, scripted};
 use crate::script::with_seed;
 
 pub(super) fn list() -> Result<Verdict, CommandError> {
-    for subject in scripted()?.into_iter().chain([Subject::Swarm]) {
-        say(&format!("{:<24} {}", subject.name(), subject.about()));
+    for planner in scripted()?.into_iter().chain([Planner::Swarm]) {
+        say(&format!("{:<24} {}", planner.name(), planner.about()));
     }
     Ok(Verdict::Pass)
 }

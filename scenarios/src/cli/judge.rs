@@ -68,14 +68,14 @@ fn options(path: &Path, of: Option<&RunName>) -> Result<Options, CommandError> {
         Some(run) => Some((find(&run.scenario)?, run.seed)),
         None => by_file_name(path).and_then(|run| Some((find(&run.scenario).ok()?, run.seed))),
     };
-    let Some((subject, seed)) = named else {
+    let Some((planner, seed)) = named else {
         complain(&format!(
             "{}: the file name matches no scenario, so clocks are assumed exact; name the run with `--of NAME:SEED`",
             path.display()
         ));
         return Ok(Options::default());
     };
-    Ok(checker_options(&subject.plan(seed)))
+    Ok(checker_options(&planner.plan(seed)))
 }
 
 /// Derives the run from the name of a history file: `swarm-7.jsonl` belongs to swarm:7.

@@ -2,13 +2,13 @@
 
 use std::path::PathBuf;
 
-use reports::{Floor, Results, Verdict};
+use reports::{MinimumCount, Results, Verdict};
 
 use super::CommandError;
 use super::arguments::Common;
 use super::campaigns::conclude;
 use super::screen::{Times, complain};
-use crate::campaign::{self, Subject, find};
+use crate::campaign::{self, Planner, find};
 
 /// Merges the results of several processes into one campaign, and writes its report.
 pub(super) fn merge(common: &Common, files: &[PathBuf]) -> Result<Verdict, CommandError> {
@@ -21,11 +21,11 @@ pub(super) fn merge(common: &Common, files: &[PathBuf]) -> Result<Verdict, Comma
         all.push((path.clone(), results));
     }
     let mut merged = reports::merge(&all)?;
-    let is_whole = merged.floors.iter().all(Floor::holds);
+    let is_whole = merged.floors.iter().all(MinimumCount::holds);
     let times = if is_whole { Times::Campaign } else { Times::Runs };
-    let subjects: Vec<Subject> =
+    let planners: Vec<Planner> =
         merged.scenarios.iter().map(|scenario| find(&scenario.name)).collect::<Result<_, _>>()?;
-    campaign::judge_merged(&mut merged, &subjects.iter().collect::<Vec<_>>());
+    campaign::judge_merged(&mut merged, &planners.iter().collect::<Vec<_>>());
     if times == Times::Runs {
         merged.wall_us = merged.runs().map(|run| run.wall_us).sum();
     }

@@ -13,7 +13,6 @@ mod inspect;
 mod judge;
 mod member_state;
 mod merge;
-mod mutate;
 mod screen;
 mod shrink;
 mod shrink_pages;
@@ -31,7 +30,7 @@ use self::arguments::{Arguments, Command};
 use self::screen::{complain, say};
 use self::values::RunName;
 use crate::campaign;
-use crate::mutants::{MutantError, Scoreboard, Trial};
+use crate::mutants::MutantError;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CommandError {
@@ -62,8 +61,6 @@ pub(crate) enum CommandError {
     NothingToShrink(Verdict),
     #[error("only a run with a violation has a cause; the verdict of this run is: {0}")]
     NoCause(Verdict),
-    #[error("cannot measure the tasks of {0}")]
-    Budgets(String),
     #[error("the run panicked: {0}")]
     Panic(String),
     #[error("`shrink` and `cause` work on a single run; remove `--shard`")]
@@ -93,7 +90,6 @@ impl CommandError {
             Self::File { .. }
             | Self::Merge(MergeError::Differs { .. })
             | Self::Mutant(_)
-            | Self::Budgets(_)
             | Self::Panic(_) => Verdict::HarnessError.exit_code(),
         }
     }
@@ -134,7 +130,7 @@ fn perform(arguments: Arguments) -> Result<Verdict, CommandError> {
         None if common.shard != Shard::WHOLE => campaigns::scripted(&common, None, false, &[]),
         None => timed_campaigns::quick(&common),
         Some(Command::Budgets) => {
-            say(&crate::run::record_budgets().map_err(CommandError::Budgets)?);
+            say(&cost_budgets::record());
             Ok(Verdict::Pass)
         }
         Some(Command::List) => describe::list(),
@@ -169,25 +165,9 @@ fn perform(arguments: Arguments) -> Result<Verdict, CommandError> {
             let RunName { scenario, seed } = run.into();
             compare::hash(&scenario, seed)
         }
-        Some(Command::Mutants { names, check: true, .. }) => mutate::check(&names),
-        Some(Command::Mutants {
-            names,
-            seeds,
-            campaigns,
-            base_seed,
-            resume,
-            rotate,
-            swarm,
-            ..
-        }) => {
-            let first = base_seed.as_deref().map_or(0, campaign::base_seed);
-            let trial = Trial { first, seeds, campaigns };
-            let open = if resume { Scoreboard::resume } else { Scoreboard::open };
-            let board = open(&common.report_dir)?;
-            match rotate {
-                Some(count) => mutate::rotate(count, base_seed, &trial, board),
-                None => mutate::mutants(&names, swarm, &trial, board),
-            }
+        Some(Command::Mutants(patches)) => {
+            let unknown = |name: &str| campaign::find(name).err().map(|error| error.to_string());
+            Ok(patches.run(&common.report_dir, unknown)?)
         }
     }
 }

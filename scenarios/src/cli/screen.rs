@@ -134,14 +134,14 @@ pub(super) fn summary(campaign: &Campaign, times: Times) {
         grouped(campaign.simulated_us() / campaign.wall_us.max(1)),
         grouped(campaign.counts().operations)
     ));
-    let width = campaign.floors.iter().map(|floor| floor.name.len()).fold(22, usize::max);
-    for floor in &campaign.floors {
-        let mark = if floor.holds() { "" } else { "  TOO FEW" };
+    let width = campaign.floors.iter().map(|minimum| minimum.name.len()).fold(22, usize::max);
+    for minimum in &campaign.floors {
+        let mark = if minimum.holds() { "" } else { "  TOO FEW" };
         say(&format!(
             "  {:<width$} {:>10}   at least {:>8}{mark}",
-            floor.name,
-            grouped(floor.reached),
-            grouped(floor.needed)
+            minimum.name,
+            grouped(minimum.reached),
+            grouped(minimum.needed)
         ));
     }
     skipped_line(campaign).iter().for_each(|line| say(line));

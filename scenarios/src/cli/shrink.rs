@@ -11,7 +11,7 @@ use super::campaigns::RUNS;
 use super::screen::{Times, complain, say};
 use super::values::RunName;
 use super::{CommandError, campaigns, shrink_pages, signals};
-use crate::campaign::{Details, Subject, find, probe, run_and_locate};
+use crate::campaign::{Details, Planner, find, probe, run_and_locate};
 use crate::plan::Plan;
 use crate::script::with_seed;
 use crate::shrink::{Case, Search, fault_count};
@@ -24,12 +24,12 @@ pub(super) fn shrink(
     budget: Duration,
 ) -> Result<Verdict, CommandError> {
     let start = Instant::now();
-    let subject = find(&run.scenario)?;
+    let planner = find(&run.scenario)?;
     let folder = common.report_dir.join(RUNS);
     let details = Details { histories: Some(folder.clone()), ..Details::default() };
-    let (failed, failure) = run_and_locate(&subject, run.seed, &details);
+    let (failed, failure) = run_and_locate(&planner, run.seed, &details);
     let wanted = symptom(&failed).ok_or(CommandError::NothingToShrink(failed.verdict))?;
-    let original = Case { plan: subject.plan(run.seed), seed: run.seed, failure };
+    let original = Case { plan: planner.plan(run.seed), seed: run.seed, failure };
     let stop = signals::flag().map_err(CommandError::signals)?;
     let is_past = |limit: Duration| start.elapsed() >= limit || stop.load(Ordering::Relaxed);
     let search = Search {
@@ -44,7 +44,7 @@ pub(super) fn shrink(
     };
     // The search for another run gets a third of the budget.
     let simpler = Search { is_over: &|| is_past(budget / 3), ..search };
-    let first = starting_point(&simpler, &subject, &original);
+    let first = starting_point(&simpler, &planner, &original);
     let mut best = search.shrink(first.clone());
     let is_cut_short = (search.is_over)();
     let necessary = Search { is_over: &|| is_past(budget), ..search }.necessary_faults(&mut best);
@@ -72,13 +72,13 @@ pub(super) fn shrink(
     let saved = RunName { scenario: path.display().to_string(), seed };
     shrink_pages::update_campaign(&common.report_dir, &failed, &shrunk)?;
     let mut report = campaigns::run_single(common, &saved, 0)?;
-    report.title = format!("{} seed {} and its shrunk script", subject.name(), run.seed);
+    report.title = format!("{} seed {} and its shrunk script", planner.name(), run.seed);
     report.wall_us += failed.wall_us;
     // The exit code tells whether the saved script fails.
     let verdict = std::mem::replace(&mut report.verdict, failed.verdict);
     let scenario = Scenario {
-        name: subject.name().to_owned(),
-        about: subject.about().to_owned(),
+        name: planner.name().to_owned(),
+        about: planner.about().to_owned(),
         runs: vec![failed],
     };
     report.scenarios.insert(0, scenario);
@@ -103,10 +103,10 @@ fn remark(is_cut_short: bool, faults: usize, necessary: usize) -> &'static str {
 }
 
 /// The swarm may have a run with the same finding that is easier to shrink.
-fn starting_point(search: &Search<'_>, subject: &Subject, original: &Case) -> Case {
-    let Subject::Swarm = subject else { return original.clone() };
+fn starting_point(search: &Search<'_>, planner: &Planner, original: &Case) -> Case {
+    let Planner::Swarm = planner else { return original.clone() };
     let seeds = (1..).map(|offset| original.seed.wrapping_add(offset));
-    let simpler = search.simpler_run(original, seeds.map(|seed| (subject.plan(seed), seed)));
+    let simpler = search.simpler_run(original, seeds.map(|seed| (planner.plan(seed), seed)));
     let Some(simpler) = simpler else { return original.clone() };
     complain(&format!("swarm:{} has the same finding with fewer faults", simpler.seed));
     simpler

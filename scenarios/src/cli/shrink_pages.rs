@@ -9,8 +9,9 @@ use super::CommandError;
 
 /// Adds `shrunk` to a campaign whose pages are in the subfolder for single runs.
 pub(super) fn attach(campaign: &mut Campaign, shrunk: &Shrunk) {
-    for story in runs(campaign).filter_map(|run| run.story.as_mut()) {
-        story.shrunk = Some(Shrunk { script: format!("../{}", shrunk.script), ..shrunk.clone() });
+    for diagnostics in runs(campaign).filter_map(|run| run.story.as_mut()) {
+        diagnostics.shrunk =
+            Some(Shrunk { script: format!("../{}", shrunk.script), ..shrunk.clone() });
     }
 }
 
@@ -24,8 +25,8 @@ pub(super) fn update_campaign(
     let Ok(mut campaign) = serde_json::from_slice::<Campaign>(&saved) else { return Ok(()) };
     let same = runs(&mut campaign)
         .find(|run| original.replay == run.replay && original.digest == run.digest);
-    let Some(story) = same.and_then(|run| run.story.as_mut()) else { return Ok(()) };
-    story.shrunk = Some(shrunk.clone());
+    let Some(diagnostics) = same.and_then(|run| run.story.as_mut()) else { return Ok(()) };
+    diagnostics.shrunk = Some(shrunk.clone());
     write(folder, &campaign)
 }
 

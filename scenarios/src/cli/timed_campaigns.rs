@@ -8,7 +8,7 @@ use super::CommandError;
 use super::arguments::{Check, Common};
 use super::campaigns::{batches, commit, named, report};
 use super::screen::{Screen, say};
-use crate::campaign::{self, Batch, Subject, UnknownScenario, Until};
+use crate::campaign::{self, Batch, Planner, UnknownScenario, Until};
 use crate::{library, tour};
 
 /// The length of the seed range of a time-limited campaign: more seeds than it can ever run.
@@ -24,7 +24,7 @@ pub(super) fn quick(common: &Common) -> Result<Verdict, CommandError> {
     let until = |time| Until { end: Some(start + time), at_least: 0 };
     let mut scripts = library::all()
         .map_err(|(name, source)| UnknownScenario::Script { name: name.to_owned(), source })?;
-    let once = |plan| Batch::all(Subject::Script(plan), 0..1);
+    let once = |plan| Batch::all(Planner::Script(plan), 0..1);
     let mut all: Vec<Batch> = tour::take(&mut scripts).into_iter().map(once).collect();
     all.extend(
         scripts.into_iter().map(|plan| Batch { until: Some(until(QUICK / 4)), ..once(plan) }),
@@ -52,14 +52,10 @@ pub(super) fn check(common: &Common, check: &Check) -> Result<Verdict, CommandEr
     // Each commit starts elsewhere in the list, so that a short budget does not always skip the same scripts.
     let offset = first % built_in.len() as u64;
     built_in.rotate_left(offset as usize);
-    built_in.retain(|subject| all.iter().all(|own| own.subject.name() != subject.name()));
-    let until = Until { end: Some(start + budget * 3 / 4), at_least: 0 };
-    let until = (!check.all_scripts).then_some(until);
-    all.extend(built_in.into_iter().map(|subject| Batch {
-        subject,
-        seeds: first..first + 1,
-        until,
-    }));
+    built_in.retain(|planner| all.iter().all(|own| own.subject.name() != planner.name()));
+    let until = Until { end: Some(start + budget * 3 / 4), at_least: check.all_scripts.into() };
+    let sample = |subject| Batch { subject, seeds: first..first + 1, until: Some(until) };
+    all.extend(built_in.into_iter().map(sample));
     all.push(swarm(first, Until { end: Some(start + budget), at_least: check.least }));
     report(common, batches(common, "check", all), Screen::new())
 }
@@ -77,7 +73,7 @@ pub(super) fn soak(
 
 fn swarm(first: u64, until: Until) -> Batch {
     let until = Some(until);
-    Batch { subject: Subject::Swarm, seeds: first..first + ENDLESS, until }
+    Batch { subject: Planner::Swarm, seeds: first..first + ENDLESS, until }
 }
 
 pub(super) fn first_seed(base: Option<&str>) -> u64 {

@@ -1,27 +1,17 @@
-//! Searches for failures with guidance: keeps the runs that reach new protocol states, and varies them.
-//!
-//! Mallory and ModelFuzz search in this way. Runs are drawn in rounds, and each round depends only on earlier rounds. So
-//! the search is the same for any number of threads.
+//! Runs the swarm in rounds until its first failure, and counts the protocol states that the runs reach.
 
 mod states;
 
-use std::collections::{BTreeMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, HashSet};
 
 use reports::Verdict;
-use sim::Streams;
-use sim::random::Stream;
 
 use self::states::State;
 use crate::campaign::{self, Patience, Watchdog, probe_history};
-use crate::dice::Dice;
 use crate::plan::Plan;
 use crate::swarm;
 
 const RUNS_PER_ROUND: usize = 16;
-/// The search varies only this many of the latest kept runs. Their states are the rarest.
-const KEPT_MAX: usize = 48;
-/// A plan with more steps is not varied further.
-const STEPS_MAX: usize = 120;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Candidate {
@@ -34,14 +24,13 @@ pub struct Explorer {
     next_seed: u64,
     runs: u64,
     seen: HashSet<State>,
-    kept: VecDeque<Candidate>,
     watchdog: Option<Watchdog>,
 }
 
 impl Explorer {
     pub fn new(first_seed: u64, patience: Option<Patience>) -> Self {
-        let (seen, kept) = Default::default();
-        Self { next_seed: first_seed, runs: 0, seen, kept, watchdog: patience.map(Watchdog::new) }
+        let seen = HashSet::new();
+        Self { next_seed: first_seed, runs: 0, seen, watchdog: patience.map(Watchdog::new) }
     }
 
     pub fn runs(&self) -> u64 {
@@ -57,9 +46,7 @@ impl Explorer {
     pub fn round(&mut self, jobs: usize) -> Option<Candidate> {
         let candidates: Vec<Candidate> = (0..RUNS_PER_ROUND).map(|_| self.draw()).collect();
         let run = |candidate: Candidate| {
-            // The plan exists in no file yet, so the report of a stuck run must contain it.
-            let name =
-                || format!("plan.txt --seed {}\nplan.txt:\n{}", candidate.seed, candidate.plan);
+            let name = || format!("{} --seed {}", swarm::NAME, candidate.seed);
             let _guard = self.watchdog.as_ref().map(|watchdog| watchdog.begin(name()));
             let mut reached = HashSet::new();
             let look = |history: &_| reached = states::of(history);
@@ -75,32 +62,14 @@ impl Explorer {
             if matches!(verdict, Verdict::Violation | Verdict::HarnessError) {
                 return Some(candidate);
             }
-            self.keep_if_new(candidate, reached);
+            self.seen.extend(reached);
         }
         None
     }
 
-    fn keep_if_new(&mut self, candidate: Candidate, reached: HashSet<State>) {
-        let before = self.seen.len();
-        self.seen.extend(reached);
-        if self.seen.len() > before && candidate.plan.steps.len() <= STEPS_MAX {
-            self.kept.push_front(candidate);
-            self.kept.truncate(KEPT_MAX);
-        }
-    }
-
-    /// Draws a new swarm plan, or a kept plan with another seed or another ending.
     fn draw(&mut self) -> Candidate {
         let seed = self.next_seed;
         self.next_seed = seed.wrapping_add(1);
-        let mut dice = Dice::new(Streams::new(seed).source(Stream::Fault, "exploration"));
-        match (self.kept.get(dice.index(self.kept.len())), dice.weighted(&[35, 15, 50])) {
-            (None, _) | (_, 0) => Candidate { plan: swarm::plan(seed), seed },
-            (Some(kept), 1) => Candidate { plan: kept.plan.clone(), seed },
-            // The old seed leads the run towards the kept run's states.
-            (Some(kept), _) => {
-                Candidate { plan: swarm::with_new_ending(&kept.plan, dice), seed: kept.seed }
-            }
-        }
+        Candidate { plan: swarm::plan(seed), seed }
     }
 }

@@ -9,11 +9,13 @@
 //! The `campaign` module combines runs and builds their reports.
 
 mod accidents;
+mod actors;
 mod background;
 mod checks;
 mod cluster;
 mod faults;
 mod inspection;
+mod model_log;
 mod operator;
 mod phases;
 mod rare_states;
@@ -35,7 +37,4 @@ pub use self::phases::{Branch, Options, Ran, Run, simulate};
 pub use self::rare_states::{RARE_STATES, Reached};
 pub use self::step_counts::{Spared, Struck};
 pub use self::steps::Steps;
-pub(crate) use checks::accounts::ACCOUNT_CHECKED;
 pub(crate) use checks::findings::DETAILS;
-pub(crate) use operator::drills::lab::budgets::record as record_budgets;
-pub(crate) use operator::drills::lab::weight as lab_weight;

@@ -1,11 +1,10 @@
 //! Executes the phases of a run inside the simulation.
 
+mod actors;
 mod clients;
 
 use std::collections::BTreeSet;
 use std::pin::pin;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use detcd_node::observer::Observation;
@@ -21,10 +20,12 @@ use sim::trace::{Digest, Origin, Recording};
 use sim::{SimRuntime, Trace, World};
 
 use super::accidents::Accidents;
+use super::actors::callers::Callers;
+use super::actors::monitor::Monitor as Scraper;
 use super::background::Background;
-use super::checks::accounts;
 use super::checks::allowed_stops::is_full_disk;
 use super::checks::audit_logs;
+use super::checks::change_site::SimulatedSite;
 use super::checks::findings::{Findings, seconds};
 use super::checks::judge;
 use super::checks::liveness::Liveness;
@@ -43,17 +44,19 @@ use super::faults::fault_sites::{self, Calls};
 use super::faults::healing;
 use super::faults::late_founder::LateFounder;
 use super::faults::misdirected_writes;
-use super::operator::epilogue;
+use super::model_log::ModelLog;
+use super::operator::epilogue::Epilogue;
 use super::operator::maintenance::MaintenanceClient;
 use super::operator::membership_changes::Changes;
 use super::rare_states::{self, Reached};
 use super::script_time::{self, moment};
 use super::selection::Selector;
+use super::shared::Shared;
 use super::step_counts::{Spared, Struck};
 use super::steps::Steps;
 use crate::dice::Dice;
 use crate::panics::{self, Judged, MEMBER_PANIC, Slot};
-use crate::plan::{Drill, Plan};
+use crate::plan::{Actor, Plan};
 use crate::step::{Action, StepKind};
 use crate::workload::{Operator, Progress, Recorder, Session, StopSign, restore_saved};
 use sim::cluster::{Cluster, Record, Status};
@@ -160,7 +163,13 @@ pub struct Run {
     pub recorder: Recorder,
     findings: Findings,
     accidents: Option<Accidents>,
-    account_rounds: Arc<AtomicU64>,
+    model: ModelLog,
+    callers: Shared<Option<Callers>>,
+    monitor: Option<Scraper>,
+    /// The bucket of the backups.
+    site: Shared<Option<SimulatedSite>>,
+    /// How much each actor has done.
+    work: Shared<Reached>,
     panics: Option<Slot>,
     branch: Option<Branch>,
 }
@@ -171,13 +180,7 @@ impl Run {
             // Panics are caught only if `options.panics` is set, because only then is their source location recorded.
             world.keep_panics(panics::last);
         }
-        if plan.cluster.overwrites > 0
-            || plan
-                .cluster
-                .drills
-                .iter()
-                .any(|drill| matches!(drill, Drill::Churn | Drill::Scaling))
-        {
+        if plan.cluster.overwrites > 0 {
             world.measure_memory();
         }
         world.trace().set_origin(Origin::Pending);
@@ -186,8 +189,8 @@ impl Run {
             let clock = world.clone();
             Recorder::new(move || clock.true_time()).falsified(options.falsified_from)
         };
-        if plan.cluster.auto_disarm {
-            // With auto-disarm, members may clear the alarm at any time. To make the alarm checker accept this, the
+        if plan.cluster.auto_disarm || plan.cluster.has(Actor::Callers) {
+            // Members or callers may clear the alarm at any time. To make the alarm checker accept this, the
             // history begins with an unanswered disarm request.
             let record = MaintenanceRecord::Disarmed { kind: AlarmKind::NoSpace, done: false };
             recorder.upkeep(MaintenanceLine { time: 0, called: 0, member: 1, record });
@@ -195,17 +198,25 @@ impl Run {
         let findings = Findings::new(world.clone());
         let changes = Changes::new(members.clone(), findings.clone(), &plan.cluster);
         let (panics, branch) = (options.panics.clone(), options.branch);
-        let account_rounds = Arc::default();
+        let (callers, site, work) = Default::default();
+        let monitor = plan.cluster.has(Actor::Monitor).then(|| {
+            let (members, findings) = (members.clone(), findings.clone());
+            Scraper { client: members.client("monitor"), members, findings }
+        });
         let accidents = plan.has_accidents().then(|| Accidents::new(&plan, &members, &findings));
         Self {
             world,
             plan,
+            model: ModelLog::new(&members),
             members,
             changes,
             recorder,
             findings,
             accidents,
-            account_rounds,
+            callers,
+            monitor,
+            site,
+            work,
             panics,
             branch,
         }
@@ -236,6 +247,7 @@ impl Run {
                 Either::Right((Either::Right((violation, _)), _)) => (None, Some(violation)),
             }
         };
+        self.check_calls();
         let (is_cut_off, records) = (panic.is_some(), self.members.records());
         let is_clean = !is_cut_off && stopped.is_none() && self.findings.list().is_empty();
         let (panic, made) = match is_clean && self.plan.cluster.has_epilogue() {
@@ -256,8 +268,9 @@ impl Run {
     }
 
     async fn epilogue(&self) -> Vec<String> {
-        let limit = self.recovery_limit();
-        epilogue::run(&self.plan, &self.members, &self.recorder, &self.findings, limit).await
+        let Self { plan, members, model: log, recorder, findings, .. } = self;
+        let (site, limit) = (self.site.lock().take(), self.recovery_limit());
+        Epilogue { plan, members, log, recorder, findings, site, limit }.run().await
     }
 
     /// Records a member's panic as a finding. Panics if the harness panicked, because the run's result is then invalid.
@@ -303,16 +316,7 @@ impl Run {
             let checker = crew.session(&self.machine("checker"));
             let (progress, hurry) = (Progress::default(), StopSign::default());
             let clients = crew.clients_sending(&self.plan.cluster.only_requests);
-            let mut users = crew.users();
-            if self.plan.workload.users > 0 {
-                accounts::start(
-                    &mut users,
-                    self.machine("accounts"),
-                    &self.members,
-                    &self.findings,
-                    &self.account_rounds,
-                );
-            }
+            let actors = self.start_actors(&crew);
             let watchers = crew.watchers(&progress, &hurry);
             let (operating, operator) = self.start_operator();
             let holders = crew.holders();
@@ -322,12 +326,13 @@ impl Run {
             steps.run(&self.plan).await;
             let mut dice = quorum_recovery::dice(&self.world);
             let core = self.core(&mut dice);
-            match &core {
-                Some(core) => quorum_recovery::heal_core(&self.members, core, &mut dice),
-                None => self.heal(),
+            let heal_core = |core| quorum_recovery::heal_core(&self.members, core, &mut dice);
+            let cut_off = core.as_ref().map(heal_core);
+            if core.is_none() {
+                self.heal();
             }
             clients.stop().await;
-            users.stop().await;
+            actors.stop().await;
             holders.stop().await;
             side_jobs.stop().await;
             let mut liveness = self.liveness(checker, operator);
@@ -336,7 +341,8 @@ impl Run {
                 None => true,
             };
             if is_back {
-                if core.is_some() {
+                if let Some(cut_off) = cut_off {
+                    self.check_minority(cut_off).await;
                     self.heal();
                 }
                 liveness.run(&self.plan, &progress, &hurry).await;
@@ -374,7 +380,7 @@ impl Run {
             self.recorder.upkeep(restore_saved(&self.world, &snapshot).await);
         }
         if self.plan.cluster.audit {
-            audit_logs::record(&self.members, &self.recorder).await;
+            audit_logs::record(&self.members, &self.recorder, &self.model, &self.findings).await;
         }
     }
 
@@ -470,9 +476,10 @@ impl Run {
             operator,
             session,
             findings: self.findings.clone(),
+            model: self.model.clone(),
             healed: Vec::new(),
             asked_from: Duration::ZERO,
-            may_lack_space: self.plan.may_exceed_quota(),
+            may_lack_space: self.plan.may_lack_space(),
             may_be_corrupt: self.plan.raises_corrupt(),
             limit: self.recovery_limit(),
         }
@@ -516,7 +523,7 @@ impl Run {
         self.finish_with(&records, stopped)
     }
 
-    /// Builds the results from the members' `records`, which end before a mistake or a drill.
+    /// Builds the results from the members' `records`, which end before the epilogue.
     fn finish_with(self, records: &[Record], stopped: Option<Violation>) -> Ran {
         self.accidents.iter().for_each(|it| it.judge(&self.plan, &self.recorder, records));
         let excused_stops = self.judge_stops(records);
@@ -559,8 +566,7 @@ impl Run {
         }
         let findings = self.findings.list();
         let mut reached = rare_states::look(records, &faults, &events);
-        let rounds = self.account_rounds.load(Ordering::Relaxed);
-        reached.extend((rounds > 0).then(|| (accounts::ACCOUNT_CHECKED.to_owned(), rounds)));
+        reached.append(&mut self.work.lock());
         reached.extend(fault_sites::injected_faults(&self.members));
         let ran = Ran {
             struck: self.members.steps.struck(),

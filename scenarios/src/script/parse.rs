@@ -6,7 +6,7 @@ use std::time::Duration;
 use scenario_language::{Cursor, ParseError, ParseErrors, Parsed, Scope, suggestion};
 
 use super::settings::REQUEST_BYTES_MAX;
-use crate::plan::{ClusterPlan, Counter, Floor, Plan, Workload};
+use crate::plan::{ClusterPlan, Counter, MinimumCount, Plan, Workload};
 use crate::step::{
     Accident, Action, LinkFault, MachineFault, MembershipChange, OtherKind, Probe, Reload, Step,
     StepKind, Trigger,
@@ -105,7 +105,7 @@ impl Parser {
         let word = line.word("a setting or a step")?;
         match word {
             "at" => self.step(line),
-            "check" => self.floor(line),
+            "check" => self.minimum(line),
             "members" if !self.plan.steps.is_empty() => {
                 line.error("`members` must stand before the first step")
             }
@@ -113,14 +113,14 @@ impl Parser {
         }
     }
 
-    fn floor(&mut self, line: &mut Cursor<'_>) -> Parsed<()> {
+    fn minimum(&mut self, line: &mut Cursor<'_>) -> Parsed<()> {
         let name = line.word("what is counted")?;
         let Some(counter) = Counter::ALL.into_iter().find(|counter| counter.name() == name) else {
             let meant = suggestion(name, Counter::ALL.map(Counter::name));
             return line.error(format!("`{name}` is not counted{meant}"));
         };
         line.expect(">=")?;
-        self.plan.floors.push(Floor { counter, at_least: line.number()? });
+        self.plan.floors.push(MinimumCount { counter, at_least: line.number()? });
         Ok(())
     }
 

@@ -5,7 +5,7 @@ use std::fmt::{self, Display, Formatter};
 use scenario_language::Span;
 
 use super::{sizes, speeds};
-use crate::plan::{ClusterPlan, Mix, Plan};
+use crate::plan::{Actor, ClusterPlan, Drill, Mix, Plan};
 
 /// Prints a plan with its seed in a comment.
 pub fn with_seed(plan: &Plan, seed: u64) -> String {
@@ -59,8 +59,8 @@ impl Display for Plan {
         if !floors.is_empty() {
             writeln!(out)?;
         }
-        floors.iter().try_for_each(|floor| {
-            writeln!(out, "check {} >= {}", floor.counter.name(), floor.at_least)
+        floors.iter().try_for_each(|minimum| {
+            writeln!(out, "check {} >= {}", minimum.counter.name(), minimum.at_least)
         })
     }
 }
@@ -124,8 +124,12 @@ fn print_cluster(out: &mut Formatter<'_>, cluster: &ClusterPlan) -> fmt::Result 
         writeln!(out, "quick-end yes")?;
     }
     if !cluster.drills.is_empty() {
-        let names: Vec<_> = cluster.drills.iter().map(|drill| drill.name()).collect();
-        writeln!(out, "drill {}", names.join(" "))?;
+        let actor = |drill: &Drill| Actor::ALL.iter().find(|actor| actor.drill() == *drill);
+        let actors: Option<Vec<_>> =
+            cluster.drills.iter().map(|it| Some(actor(it)?.name())).collect();
+        let drills = || cluster.drills.iter().map(|drill| drill.name()).collect();
+        let (word, names) = actors.map_or_else(|| ("drill", drills()), |names| ("actors", names));
+        writeln!(out, "{word} {}", names.join(" "))?;
     }
     if let Some(mistake) = cluster.mistake {
         writeln!(out, "mistake {}", mistake.name())?;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use scenario_language::{Cursor, MEMBERS_MAX, ParseError, Parsed, Span, suggestion};
 
 use super::parse::Parser;
-use crate::plan::{Drill, Mistake, Mix, Plan, Proxy, RequestNumber};
+use crate::plan::{Actor, Drill, Mistake, Mix, Plan, Proxy, RequestNumber};
 use crate::step::{Action, StepKind};
 
 /// The shortest auto-compaction period. Members sample the revision ten times per period, and a sample takes at least a
@@ -84,7 +84,8 @@ const SETTINGS: &[&[&str]] = &[
     &["overwrites"],
     &["self-repair"],
     &["quick-end"],
-    &["mistake", "drill"],
+    &["actors", "drill"],
+    &["mistake"],
 ];
 
 /// The keywords of all settings.
@@ -109,7 +110,11 @@ impl Parser {
             "mistake" => {
                 cluster.mistake = Some(line.one_of("a mistake", Mistake::ALL, Mistake::name)?)
             }
-            "drill" => cluster.drills = drills(line)?,
+            "drill" => cluster.drills = names(line, "drill", Drill::ALL, Drill::name)?,
+            "actors" => {
+                let actors = names(line, "actor", Actor::ALL, Actor::name)?;
+                cluster.drills = actors.into_iter().map(Actor::drill).collect();
+            }
             "tls" => cluster.tls = yes(line)?,
             "proxy" => cluster.proxy = Some(line.one_of("a proxy", Proxy::ALL, Proxy::name)?),
             "json" => cluster.json = yes(line)?,
@@ -202,7 +207,8 @@ impl Parser {
 
     /// Refuses the settings and steps whose checks assume one history, or a quorum of intact disks.
     pub(super) fn check_accidents(&self) -> Parsed<()> {
-        const EXCLUDED: [&str; 11] = [
+        const EXCLUDED: [&str; 12] = [
+            "actors",
             "audit",
             "backups",
             "discovery",
@@ -256,22 +262,22 @@ fn yes(line: &mut Cursor<'_>) -> Parsed<bool> {
     line.expect("yes").map(|()| true)
 }
 
-fn drills(line: &mut Cursor<'_>) -> Parsed<Vec<Drill>> {
-    let mut drills = Vec::new();
-    loop {
-        let drill = line.one_of("a drill", Drill::ALL, Drill::name)?;
-        if drills.contains(&drill) {
-            return line.error(format!("the drill `{}` is named twice", drill.name()));
+/// Reads the rest of the line as a list of distinct names.
+fn names<T: Copy + PartialEq>(
+    line: &mut Cursor<'_>,
+    noun: &str,
+    all: &[T],
+    name: fn(T) -> &'static str,
+) -> Parsed<Vec<T>> {
+    let mut items = Vec::new();
+    while items.is_empty() || line.peek().is_some() {
+        let item = line.one_of(&format!("the name of the {noun}"), all, name)?;
+        if items.contains(&item) {
+            return line.error(format!("the {noun} `{}` is named twice", name(item)));
         }
-        drills.push(drill);
-        match line.peek() {
-            None => return Ok(drills),
-            Some(_) if drill.is_last() => {
-                return line.error(format!("`{}` must be the last drill", drill.name()));
-            }
-            Some(_) => {}
-        }
+        items.push(item);
     }
+    Ok(items)
 }
 
 fn request_numbers(line: &mut Cursor<'_>) -> Parsed<BTreeSet<RequestNumber>> {

@@ -74,7 +74,7 @@ impl Search<'_> {
             return None;
         }
         let is_found = AtomicBool::new(false);
-        // Drills and mistakes take much time, and their requests cannot be reduced.
+        // Actors and mistakes take much time, and their requests cannot be reduced.
         let has_own_ending = |plan: &Plan| {
             let (own, wanted) = (&plan.cluster, &case.plan.cluster);
             own.drills.iter().any(|drill| !wanted.drills.contains(drill))

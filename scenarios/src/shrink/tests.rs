@@ -128,7 +128,8 @@ fn a_run_with_many_faults_gives_way_to_the_first_one_with_few() {
     let reproduce = |_: &Plan, seed: u64| (seed != 3).then_some(FAILURE);
     let search = Search { jobs: 2, reproduce: &reproduce, is_over: &|| false, found: &|_| () };
     let seed_instead_of = |faults| {
-        let others = [plan(7, ""), plan(1, "drill oracle"), plan(1, ""), plan(6, ""), plan(1, "")];
+        let others =
+            [plan(7, ""), plan(1, "actors callers"), plan(1, ""), plan(6, ""), plan(1, "")];
         let case = Case { plan: plan(faults, ""), ..original() };
         search.simpler_run(&case, others.into_iter().zip(1..)).map(|case| case.seed)
     };

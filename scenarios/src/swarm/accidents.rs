@@ -64,17 +64,17 @@ pub(super) fn plan(mut dice: Dice) -> Plan {
         pace: Duration::from_millis(*dice.pick(&[60, 150, 400])),
         ..workload(&mut dice)
     };
-    let (steps, duration) = steps(dice, cluster.members, Duration::ZERO);
+    let (steps, duration) = steps(dice, cluster.members);
     named_plan(cluster, workload, duration, steps)
 }
 
-/// Draws rounds that begin after `from`, and returns their steps and their end.
-pub(super) fn steps(mut dice: Dice, members: usize, from: Duration) -> (Vec<Step>, Duration) {
+/// Draws rounds, and returns their steps and their end.
+fn steps(mut dice: Dice, members: usize) -> (Vec<Step>, Duration) {
     let weights = KINDS.map(|(_, weight)| weight);
     let kinds = (0..=dice.index(3)).map(|_| KINDS[dice.weighted(&weights)].0).collect();
     let (count, rate) = (dice.between(3..=7), *dice.pick(&[30, 60, 90]));
     let (has_slow_disks, has_full_disks) = (dice.percent(40), dice.percent(25));
-    let now = from + dice.millis(100..=1_000);
+    let now = dice.millis(100..=1_000);
     let order = dice.shuffled((1..=members).collect());
     let is_cyclic = dice.percent(60);
     let has_pivot = is_cyclic || dice.percent(40);

@@ -1,4 +1,4 @@
-//! Draws whether a plan preempts blocking work. This fault combines with every subject, because it only widens the
+//! Draws whether a plan preempts blocking work. This fault combines with every focus, because it only widens the
 //! windows in which two tasks can meet.
 
 use std::time::Duration;

@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use sim::Streams;
 
-use super::episodes::Episodes;
+use super::patterns::Patterns;
 use super::{
-    CLOCK_OFFSETS, SPEED_UP, Schedule, data_corruption, disk_calls, disk_loss, drills, maintenance,
+    CLOCK_OFFSETS, SPEED_UP, Schedule, data_corruption, disk_calls, disk_loss, maintenance,
     misdirected_writes, mistakes, named_plan, preemption, small_limits, source, sped_up, speeds,
     workload,
 };
 use crate::dice::Dice;
-use crate::plan::{Action, ClusterPlan, Drill, Plan, Proxy, Step, Workload};
+use crate::plan::{Action, Actor, ClusterPlan, Plan, Proxy, Step, Workload};
 use crate::step::MembershipChange;
 
 /// The growth check needs this many writes to notice a small leak. They are cheap only without replication.
@@ -51,7 +51,7 @@ const MACHINES: [Feature; 4] = [
     ("speeds", 15, Draft::slow_down),
 ];
 
-const SETTINGS: [Feature; 12] = [
+const SETTINGS: [Feature; 18] = [
     ("backlog", 20, |it, dice| it.cluster.sizes.pending_bytes = Some(*dice.pick(&[500, 5_000]))),
     ("compaction", 25, |it, dice| it.cluster.auto_compaction = dice.millis(300..=3_000)),
     ("checks", 25, |it, dice| it.cluster.corruption_checks = dice.millis(300..=2_000)),
@@ -69,12 +69,23 @@ const SETTINGS: [Feature; 12] = [
     ("deadline", 25, |it, dice| {
         it.cluster.deadline = it.slack() + Duration::from_millis(*dice.pick(&[20, 300, 1_500]));
     }),
-    ("ending", 45, Draft::add_ending),
+    ("callers", 45, |it, _| it.cluster.add(Actor::Callers)),
+    ("settings", 25, |it, _| it.cluster.add(Actor::Settings)),
+    ("monitor", 25, |it, _| it.cluster.add(Actor::Monitor)),
+    ("export", 20, |it, _| it.cluster.add(Actor::Export)),
+    ("undo", 15, |it, _| it.cluster.add(Actor::Undo)),
+    ("takeover", 15, |it, _| it.cluster.add(Actor::Takeover)),
+    ("mistake", 25, Draft::add_mistake),
 ];
 
-pub(super) fn plan(streams: &Streams) -> Plan {
-    let dice = |name| Dice::new(source(streams, name));
-    let mut draft = Draft::new(&mut dice("short cluster"));
+/// Turns each feature on with this part of its usual chance.
+pub(super) fn add_features(
+    streams: &Streams,
+    cluster: ClusterPlan,
+    workload: Workload,
+    percent_of_chance: u64,
+) -> (ClusterPlan, Workload) {
+    let mut draft = Draft { cluster, workload };
     let features = match draft.cluster.overwrites {
         0 => [&CLIENTS[..], &MACHINES, &SETTINGS].concat(),
         // With watchers or slow disks, that many writes would take a minute of CPU time.
@@ -84,12 +95,18 @@ pub(super) fn plan(streams: &Streams) -> Plan {
     };
     for (name, percent, turn_on) in features {
         let mut dice = Dice::new(source(streams, &format!("short {name}")));
-        if dice.percent(percent) {
+        if dice.percent(percent * percent_of_chance / 100) {
             turn_on(&mut draft, &mut dice);
         }
     }
-    let Draft { mut cluster, mut workload } = draft;
-    let (mut steps, duration) = Episodes::draw(dice("short episodes"), &cluster, &workload);
+    (draft.cluster, draft.workload)
+}
+
+pub(super) fn plan(streams: &Streams) -> Plan {
+    let dice = |name| Dice::new(source(streams, name));
+    let Draft { cluster, workload } = Draft::new(&mut dice("short cluster"));
+    let (mut cluster, mut workload) = add_features(streams, cluster, workload, 100);
+    let (mut steps, duration) = Patterns::draw(dice("short patterns"), &cluster, &workload);
     if steps.iter().any(|step| matches!(step.action, Action::Burst { bytes: 1.., .. })) {
         // Watch responses above this size are split into fragments.
         cluster.max_request_bytes = *dice("short requests").pick(&[0, 64 << 10, 64 << 10]);
@@ -155,9 +172,9 @@ impl Draft {
 
     fn slow_down(&mut self, dice: &mut Dice) {
         speeds::slow_down(dice, &mut self.cluster);
-        // Slow clusters have no drills, so they run the check for a stable leader more often.
+        // Slow clusters lose their leader more easily, so they check more often that it stays.
         self.cluster.quick_end &= dice.percent(50);
-        // The episodes of a slow cluster last longer, and must not need more messages for that.
+        // The patterns of a slow cluster last longer, and must not need more messages for that.
         self.cluster.heartbeat = self.cluster.heartbeat.max(ClusterPlan::default().heartbeat);
         self.workload.pace += Duration::from_millis(self.slack().as_millis() as u64 / 4);
     }
@@ -168,22 +185,14 @@ impl Draft {
         self.workload.watchers += dice.index(4);
     }
 
-    /// Ends the run with a mistake or with drills. Neither can log in.
-    fn add_ending(&mut self, dice: &mut Dice) {
+    fn add_mistake(&mut self, dice: &mut Dice) {
         let cluster = &mut self.cluster;
-        if self.workload.users > 0 {
-            return;
-        }
         // The checks after a mistake expect these default settings.
         let is_plain = cluster.quota == 0
             && cluster.corruption_checks.is_zero()
             && !cluster.discovery
-            && !cluster.late_founder;
-        if is_plain && dice.percent(45) {
-            cluster.mistake = Some(*dice.pick(mistakes::possible(cluster.members)));
-        } else if cluster.speeds.is_default() {
-            drills::draw(dice, cluster);
-            cluster.auto_disarm |= cluster.drills.contains(&Drill::Alarm) && dice.percent(50);
-        }
+            && !cluster.late_founder
+            && !cluster.has(Actor::Settings);
+        cluster.mistake = is_plain.then(|| *dice.pick(mistakes::possible(cluster.members)));
     }
 }

@@ -8,13 +8,13 @@ use detcd_node::grpc::{Channel, RequestError, TIMEOUT};
 use detcd_node::runtime::Runtime;
 use futures_util::TryFutureExt;
 use futures_util::future::BoxFuture;
+use jepsen_like::calls::methods;
 use jepsen_like::workload;
 use sim::SimRuntime;
 use tonic::body::Body;
 use tower_service::Service;
 
 use super::json::{self, Complain};
-use super::methods;
 
 /// How a client sends its calls. The default is gRPC without deadlines.
 #[derive(Clone, Default)]

@@ -4,8 +4,6 @@ mod commands;
 mod connection;
 mod json;
 mod machine;
-pub(crate) mod methods;
-pub(crate) mod random_message;
 mod snapshot_restore;
 
 pub use jepsen_like::workload::{

@@ -1,4 +1,4 @@
-//! Tests the guided search.
+//! Tests the command `explore`.
 
 use scenarios::explore::Explorer;
 

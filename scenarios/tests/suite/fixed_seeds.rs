@@ -4,7 +4,7 @@
 use std::fs;
 
 use reports::Verdict;
-use scenarios::campaign::{Details, Subject, run_one};
+use scenarios::campaign::{Details, Planner, run_one};
 use scenarios::script::parse;
 use scenarios::swarm;
 
@@ -25,7 +25,7 @@ fn seeds_that_failed_pass() {
         (seed.parse().unwrap(), parse(seed, &fs::read_to_string(&path).unwrap()).unwrap())
     });
     for (seed, plan) in long.into_iter().chain(saved) {
-        let run = run_one(&Subject::Script(plan), seed, &Details::default());
+        let run = run_one(&Planner::Script(plan), seed, &Details::default());
         assert_eq!(run.verdict, Verdict::Pass, "seed {seed}: {:?}", run.findings);
     }
 }

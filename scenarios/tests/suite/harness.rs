@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use jepsen_like::history::Event;
 use jepsen_like::observation::Fact;
 use reports::{Run, Verdict};
-use scenarios::campaign::{Details, Subject, run_one};
-use scenarios::plan::{Counter, Floor, Plan};
+use scenarios::campaign::{Details, Planner, run_one};
+use scenarios::plan::{Counter, MinimumCount, Plan};
 use scenarios::run::{Options, simulate};
 use scenarios::script::parse;
 
@@ -21,7 +21,7 @@ fn plan(script: &str) -> Plan {
 }
 
 fn run(plan: Plan) -> Run {
-    run_one(&Subject::Script(plan), 7, &Details::default())
+    run_one(&Planner::Script(plan), 7, &Details::default())
 }
 
 /// Returns the checker name and the message of each finding.
@@ -74,7 +74,7 @@ fn a_run_with_a_harmless_fault_passes() {
 #[test]
 fn h4_a_run_below_a_minimum_count_is_inconclusive() {
     let mut plan = plan(QUIET);
-    plan.floors.push(Floor { counter: Counter::Crashes, at_least: 1 });
+    plan.floors.push(MinimumCount { counter: Counter::Crashes, at_least: 1 });
     let run = run(plan);
     assert_eq!(run.verdict, Verdict::Inconclusive, "{:?}", found(&run));
     assert_eq!(run.verdict.exit_code(), 2);

@@ -58,8 +58,9 @@ fn a_late_moment_of_a_random_run_belongs_to_the_same_run() {
 }
 
 #[test]
-fn a_drill_that_reads_the_log_takes_the_same_course_in_an_inspection() {
-    let script = "# A test.\nclients 1\npace 200ms\nduration 1s\nquick-end yes\ndrill rogue-peer\n";
+fn actors_take_the_same_course_in_an_inspection() {
+    let script =
+        "# A test.\nclients 1\npace 200ms\nduration 1s\nquick-end yes\nactors callers undo\n";
     let plan = scenarios::script::parse("test", script).expect("the script is valid");
     let options = Options { is_recorded: true, ..Options::default() };
     let whole = simulate(&plan, 1, &options).recording.events;

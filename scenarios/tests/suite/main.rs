@@ -1,11 +1,10 @@
 //! All integration tests, in one binary because linking against the store is slow.
 
 mod accidents;
-mod accounts;
+mod actors;
 mod branches;
 mod command;
 mod determinism;
-mod drills;
 mod explore;
 mod fixed_seeds;
 mod follower_reads;

@@ -3,7 +3,7 @@
 use jepsen_like::history::Event;
 use jepsen_like::observation::Fact;
 use reports::Verdict;
-use scenarios::campaign::{Details, Subject, run_one};
+use scenarios::campaign::{Details, Planner, run_one};
 use scenarios::plan::Plan;
 use scenarios::run::{Options, Ran, simulate};
 use scenarios::script::parse;
@@ -40,7 +40,7 @@ fn a_log_with_a_hole_is_refused() {
 #[test]
 fn a_misdirected_write_is_counted_and_loses_no_acknowledged_data() {
     let plan = plan("at 1s misdirect-write hit files wal\n");
-    let run = run_one(&Subject::Script(plan), 7, &Details::default());
+    let run = run_one(&Planner::Script(plan), 7, &Details::default());
     assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.findings);
     let counts = &run.ledger.as_ref().expect("every run counts its faults").counts;
     assert_eq!(counts.get("misdirected writes"), Some(&1), "{counts:?}");
@@ -50,7 +50,7 @@ fn a_misdirected_write_is_counted_and_loses_no_acknowledged_data() {
 #[test]
 fn a_misdirection_that_hits_no_write_is_inconclusive() {
     let plan = plan("at 1s misdirect-write hit files state.redb.new\n");
-    let run = run_one(&Subject::Script(plan), 7, &Details::default());
+    let run = run_one(&Planner::Script(plan), 7, &Details::default());
     assert_eq!(run.verdict, Verdict::Inconclusive, "{:?}", run.findings);
     let told = run.findings.iter().any(|finding| {
         finding.message.contains("`misdirect-write` had no effect")

@@ -30,8 +30,14 @@ fn a_plan_that_was_shown_replays_its_seed() {
     assert_eq!(digest(&again), digest(&plan));
 }
 
-/// Each feature is the start of a line or of a step in a printed plan.
-const FEATURES: [&str; 28] = [
+/// Each feature is an actor, or the start of a line or of a step in a printed plan.
+const FEATURES: [&str; 34] = [
+    "callers",
+    "settings",
+    "monitor",
+    "export",
+    "undo",
+    "takeover",
     "users",
     "holders",
     "lockers",
@@ -67,11 +73,13 @@ fn all_pairs_and_most_triples_of_features_meet() {
     let mut met = BTreeSet::new();
     for seed in 0..2_000 {
         let text = swarm::plan(seed).to_string();
-        let word = |line: &'_ str| {
-            let position = if line.starts_with("at ") { 2 } else { 0 };
-            FEATURES.into_iter().find(|it| line.split(' ').nth(position) == Some(it))
-        };
-        met.extend(triples(&Vec::from_iter(BTreeSet::from_iter(text.lines().filter_map(word)))));
+        let words = text.lines().flat_map(|line| match line.split_once(' ') {
+            Some(("actors", actors)) => actors.split(' ').collect(),
+            Some(("at", _)) => Vec::from_iter(line.split(' ').nth(2)),
+            _ => Vec::from_iter(line.split(' ').next()),
+        });
+        let known = words.filter_map(|word| FEATURES.into_iter().find(|it| *it == word));
+        met.extend(triples(&Vec::from_iter(BTreeSet::from_iter(known))));
     }
     let all = triples(&Vec::from_iter(BTreeSet::from(FEATURES)));
     let (pairs, triples): (Vec<_>, Vec<_>) =

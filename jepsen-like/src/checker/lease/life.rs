@@ -35,8 +35,7 @@ pub(super) struct End {
     pub(super) expired: bool,
 }
 
-/// The grant, renewals and end of one lease. If the same id is granted again, only the first grant
-/// is recorded.
+/// The grant, renewals and end of one lease.
 #[derive(Debug, Default)]
 pub(super) struct Life {
     /// The first acknowledged grant.
@@ -66,6 +65,8 @@ impl Life {
 #[derive(Debug, Default)]
 pub(super) struct Lives {
     by_id: BTreeMap<LeaseId, Life>,
+    /// The ids that were granted again after their lease had ended.
+    reused: BTreeSet<LeaseId>,
     /// Whether members reported the log entries that they applied, so that the end of every lease is known.
     pub(super) are_told: bool,
 }
@@ -90,7 +91,20 @@ impl Lives {
                 _ => None,
             }));
             lines.sort_by_key(|line| line.index);
-            lines.into_iter().for_each(|line| lives.tell(line));
+            for line in lines {
+                let has_ended = lives.get(line.lease).is_some_and(|life| life.end.is_some());
+                if has_ended && line.change == LeaseChange::Granted {
+                    lives.reused.insert(line.lease);
+                }
+                lives.tell(line);
+            }
+            // It is unknown which lease a call has meant, so only the first beginning stays.
+            for id in &lives.reused {
+                lives
+                    .by_id
+                    .entry(*id)
+                    .and_modify(|it| *it = Life { began: it.began, ..Life::default() });
+            }
         } else if let Some(committed) = committed {
             lives.find_ends(history, committed);
         }

@@ -22,8 +22,8 @@ use super::{complain, page, resource_limits, say};
 use crate::backups::Backups;
 use crate::cluster::{Cluster, Server};
 use crate::faults::{Fault, Injector};
-use crate::tcp::TcpWorld;
 use crate::trials::{Clients, Record};
+use jepsen_like::tcp::TcpWorld;
 
 /// Number of clients, which together send the configured number of requests per second.
 const CLIENTS: u32 = 8;

@@ -129,7 +129,7 @@ impl Runner {
             if verdict != Verdict::Pass
                 && runs.iter().filter(|it| it.verdict == verdict).count() < PAGES_MAX
             {
-                run.story = Some(trial.story(self.script(&trial)));
+                run.story = Some(trial.diagnostics(self.script(&trial)));
             }
             runs.push(run);
             if verdict == Verdict::Violation {

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use client_faults::{CallRecord, FaultRecord};
 use reports::{
-    Bar, Counts, Lane, LaneGroup, Mark, Plot, PlotRow, Run, Section, Story, Table, Timeline, Tone,
-    micros,
+    Bar, Counts, Diagnostics, Lane, LaneGroup, Mark, Plot, PlotRow, Run, Section, Table, Timeline,
+    Tone, micros,
 };
 
 use super::trial::Trial;
@@ -50,7 +50,7 @@ impl Trial {
         run
     }
 
-    pub(super) fn story(&self, script: String) -> Story {
+    pub(super) fn diagnostics(&self, script: String) -> Diagnostics {
         let (finding, end_us) = (&self.findings[0], micros(self.lasted));
         let found_us = finding.when.map_or(end_us, |when| when.noticed_us);
         let mark = Mark { at_us: found_us, tone: Tone::Witness, title: finding.message.clone() };
@@ -67,7 +67,7 @@ impl Trial {
             table: Table { columns: vec!["last lines".to_owned()], rows },
         });
         let omitted = self.journal.call_count - self.journal.calls().count() as u64;
-        let mut story = Story {
+        let mut diagnostics = Diagnostics {
             timeline: Timeline { end_us, lanes },
             focus: Some((found_us.saturating_sub(FOCUS_US), (found_us + FOCUS_US).min(end_us))),
             plot: self.plot(found_us),
@@ -76,10 +76,10 @@ impl Trial {
                 (omitted > 0).then(|| format!("{omitted} calls in the middle of the run")),
             ),
             script,
-            ..Story::default()
+            ..Diagnostics::default()
         };
-        story.trim();
-        story
+        diagnostics.trim();
+        diagnostics
     }
 
     pub(super) fn last_output(&self, lines: usize) -> &[String] {

@@ -10,9 +10,12 @@ use sim::SimRuntime;
 use sim::cluster::Record;
 use sim::random::Stream;
 
+use super::findings::{DETAILS, Findings};
 use crate::dice::Dice;
 use crate::run::cluster::members::Members;
+use crate::run::model_log::ModelLog;
 use crate::workload::{Recorder, StopSign};
+use jepsen_like::calls::Timeline;
 
 /// One of the workload's keys.
 const EXCLUDED: &str = "k0001";
@@ -41,7 +44,12 @@ pub(crate) async fn disturb(members: Members, stop: StopSign) {
     SimRuntime::sleep(RETRY_PAUSE).await;
 }
 
-pub(crate) async fn record(members: &Members, recorder: &Recorder) {
+pub(crate) async fn record(
+    members: &Members,
+    recorder: &Recorder,
+    model: &ModelLog,
+    findings: &Findings,
+) {
     let revision = |member| Some((member, members.cluster.look(member, 0)?.revision));
     let revisions: Vec<_> = members.all().filter_map(revision).collect();
     SimRuntime::sleep(DELAY).await;
@@ -55,9 +63,26 @@ pub(crate) async fn record(members: &Members, recorder: &Recorder) {
             ..AuditLog::default()
         };
         note_jumps(&mut log, members.records().iter().filter(|record| record.member == member));
+        if let Some(line) = model.timeline(|timeline| line_with_wrong_user(&log.text, timeline)) {
+            findings.add(
+                "audit users",
+                format!("an audit log names the wrong user{DETAILS}member {member}: {line}"),
+            );
+        }
         let record = MaintenanceRecord::Audit(log);
         recorder.upkeep(MaintenanceLine { time, called: time, member: member as u64, record });
     }
+}
+
+/// The callers' check ties the user of each entry to its call.
+fn line_with_wrong_user(text: &str, timeline: &Timeline) -> Option<String> {
+    let is_wrong = |line: &str| {
+        let line: serde_json::Value = serde_json::from_str(line).ok()?;
+        let (revision, entries) = (line["revision"].as_i64()?, timeline.entries());
+        let entry = entries.get(entries.partition_point(|entry| entry.revision < revision))?;
+        Some(line["user"].as_str() != entry.command.as_ref()?.by.name())
+    };
+    text.lines().find(|line| is_wrong(line) == Some(true)).map(String::from)
 }
 
 fn note_jumps<'a>(log: &mut AuditLog, records: impl Iterator<Item = &'a Record>) {

@@ -24,6 +24,7 @@ use super::findings::{Findings, seconds};
 use super::stored_changes::{self, StoredChanges};
 use crate::dice::Dice;
 use crate::run::cluster::members::Members;
+use crate::run::model_log::ModelLog;
 use crate::run::shared::Shared;
 use crate::workload::{Recorder, SavedSnapshot, StopSign, read_snapshot};
 
@@ -61,14 +62,23 @@ impl Backups {
         login: Option<Login>,
         recorder: &Recorder,
         findings: &Findings,
+        model: &ModelLog,
     ) -> Self {
         let (members, recorder, findings) = (members.clone(), recorder.clone(), findings.clone());
         let (bucket, dice) = Default::default();
         let mut site = SimulatedSite::new(&members, client.clone(), stored_changes::PERIOD);
         site.login = login;
-        let changes =
-            StoredChanges { site, recorder: recorder.clone(), findings: findings.clone() };
+        let changes = StoredChanges {
+            site,
+            recorder: recorder.clone(),
+            findings: findings.clone(),
+            model: model.clone(),
+        };
         Self { members, client, recorder, findings, bucket, dice, changes }
+    }
+
+    pub(crate) fn site(&self) -> SimulatedSite {
+        self.changes.site.clone()
     }
 
     /// Starts the jobs again and again, until `stop` is raised. Must run on the machine `client`.

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use detcd_api::Client;
 use detcd_api::etcdserverpb::{AuthenticateRequest, RangeRequest, RangeResponse, SnapshotRequest};
+use detcd_api::{Client, Error};
 use detcd_backup_policy::changes::*;
 use detcd_backup_policy::{Backup, Job, Retention, Site};
 use detcd_node::grpc::Channel;
@@ -115,7 +115,7 @@ impl SimulatedSite {
         Ok(())
     }
 
-    pub(crate) fn catalog_without_retention(&self) -> Catalog {
+    fn catalog_without_retention(&self) -> Catalog {
         let mut chains = [self.catalog().0, self.removed.lock().clone()].concat();
         chains.sort_by_key(|chain| chain.backup.time);
         Catalog(chains)
@@ -126,7 +126,7 @@ impl SimulatedSite {
         if fails { Err("the bucket fails".to_owned()) } else { Ok(()) }
     }
 
-    pub(super) async fn api(&self, member: usize) -> Result<Client<Channel>, String> {
+    pub(crate) async fn api(&self, member: usize) -> Result<Client<Channel>, String> {
         let connected = self.client.connect(member, PATIENCE).await;
         let channel = connected.map_err(|error| format!("{error:?}"))?;
         let client = |channel| Client::new(channel, http::Uri::from_static("http://member"));
@@ -135,7 +135,12 @@ impl SimulatedSite {
         let mut auth = client(channel.clone()).auth();
         let login = auth.authenticate(request).boxed();
         let answer = SimRuntime::timeout(PATIENCE + 2 * self.client.slack(), login).await;
-        let token = answer.map_err(|_| "no answer")?.map_err(text)?.into_inner().token;
+        let token = match answer.map_err(|_| "no answer")? {
+            Err(status) if Error::from_status(&status) == Some(Error::AuthNotEnabled) => {
+                return Ok(client(channel));
+            }
+            answer => answer.map_err(text)?.into_inner().token,
+        };
         let token = token.parse().expect("tokens are ASCII");
         Ok(client(channel.with_header(Some((http::HeaderName::from_static("token"), token)))))
     }

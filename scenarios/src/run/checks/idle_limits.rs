@@ -10,7 +10,8 @@ use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
 use super::liveness::Liveness;
-use crate::plan::{ClusterPlan, Plan};
+use crate::plan::{Actor, ClusterPlan, Plan};
+use crate::run::cluster::extreme_settings::CATCH_UP_MAX;
 
 /// A member purges at least this many entries at a time.
 const PURGE_BATCH: u64 = 64;
@@ -58,7 +59,8 @@ fn excesses(view: &View, plan: &ClusterPlan, leases_are_over: bool) -> Vec<Strin
     let kept = view.raft.last.unwrap_or(0).saturating_sub(purged);
     // A purge keeps `snapshot_count / 4` entries for slow followers. Entries that are being replicated during a
     // snapshot are purged only after the next snapshot, so the log may also hold two snapshot intervals.
-    let allowed = 2 * plan.snapshot_count + plan.snapshot_count / 4 + PURGE_BATCH;
+    let drawn = if plan.has(Actor::Settings) { CATCH_UP_MAX } else { 0 };
+    let allowed = 2 * plan.snapshot_count + drawn.max(plan.snapshot_count / 4) + PURGE_BATCH;
     let mut excesses = Vec::new();
     if kept > allowed {
         excesses.push(format!("its log keeps {kept} entries, at most {allowed} are allowed"));

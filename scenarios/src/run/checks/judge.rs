@@ -148,22 +148,22 @@ pub fn doubts(plan: &Plan, ran: &Ran, report: &Report) -> Vec<Finding> {
         .collect();
     doubts.extend(idle(plan, ran).map(|message| Finding::new("run validity", message)));
     let mistake = plan.cluster.mistake.map(|it| (it.description(), "mistake", it.name()));
-    let drills = plan.cluster.drills.iter().map(|it| (it.description(), "drill", it.name()));
+    let actors = plan.cluster.actors().map(|it| (it.description(), "actors", it.name()));
     let missed = mistake
         .into_iter()
-        .chain(drills)
+        .chain(actors)
         .filter(|(description, ..)| !is_random(plan) && !ran.reached.contains_key(description));
     for (_, setting, name) in missed {
         let message = format!("too little happened: the cluster did not suit `{setting} {name}`");
         doubts.push(Finding::new("run validity", message));
     }
-    for floor in &plan.floors {
-        let reached = floor.counter.of(&ran.counts);
-        if reached < floor.at_least {
+    for minimum in &plan.floors {
+        let reached = minimum.counter.of(&ran.counts);
+        if reached < minimum.at_least {
             let message = format!(
                 "too little happened: {reached} {}, at least {} are needed",
-                floor.counter.title(),
-                floor.at_least
+                minimum.counter.title(),
+                minimum.at_least
             );
             doubts.push(Finding::new("run validity", message));
         }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use detcd_node::runtime::Disk;
 use detcd_node::wal::TORN_TAIL;
+use jepsen_like::calls::Log;
 use jepsen_like::history::{Blob, LeaseRequest, LeaseResponse, RangeRequest, Request, Response};
 use openraft_rt::AsyncRuntime;
 use sim::{SimRuntime, World};
@@ -15,6 +16,7 @@ use super::recoverable;
 use super::serving_check::serving_put;
 use crate::plan::Plan;
 use crate::run::cluster::members::Members;
+use crate::run::model_log::ModelLog;
 use crate::run::operator::membership_changes::Changes;
 use crate::workload::{Operator, Progress, Session, StopSign};
 
@@ -24,6 +26,8 @@ const LEASE_POLL: Duration = Duration::from_millis(250);
 /// The interval between writes that advance the revision. They are needed because some watches start fifty revisions in
 /// the future.
 const WRITE_INTERVAL: Duration = Duration::from_millis(200);
+/// In seconds. Only callers grant such leases.
+const LASTING_TTL: i64 = 60;
 /// The timeout of one request.
 const ATTEMPT: Duration = Duration::from_secs(2);
 
@@ -35,6 +39,7 @@ pub(crate) struct Liveness {
     pub(crate) operator: Option<Operator>,
     pub(crate) session: Session,
     pub(crate) findings: Findings,
+    pub(crate) model: ModelLog,
     /// The members that must run and serve.
     pub(crate) healed: Vec<usize>,
     /// When the cluster was healed.
@@ -63,7 +68,7 @@ impl Liveness {
             let Some(()) = self.serves(member, self.step_deadline()).await else { return };
         }
         if plan.has_leases() {
-            let Some(()) = self.leases_end(self.step_deadline()).await else { return };
+            let Some(()) = self.leases_end(plan, self.step_deadline()).await else { return };
         }
         let serving = || self.members.serving();
         let Some(()) = self.converge(serving, self.step_deadline()).await else { return };
@@ -167,11 +172,19 @@ impl Liveness {
         self.missed("liveness: service", format!("member {member} {what}"))
     }
 
-    /// Waits until all leases expire, because no client renews them.
-    async fn leases_end(&mut self, deadline: Duration) -> Option<()> {
+    /// Waits until all leases expire, because no client renews them. Revokes the callers' lasting leases.
+    async fn leases_end(&mut self, plan: &Plan, deadline: Duration) -> Option<()> {
         let mut left = "no member answered".to_owned();
         while self.world.true_time() < deadline {
             let member = self.members.leader().unwrap_or(1);
+            let leases = plan.has_callers().then(|| self.model.look(|it| it.tables.leases.clone()));
+            for (&id, _) in
+                leases.iter().flat_map(|it| it.iter()).filter(|(_, ttl)| **ttl >= LASTING_TTL)
+            {
+                self.session
+                    .call(member, Request::Lease(LeaseRequest::Revoke { id }), ATTEMPT)
+                    .await;
+            }
             let request = Request::Lease(LeaseRequest::List);
             match self.session.call(member, request, ATTEMPT).await {
                 Some(Response::Lease(LeaseResponse::List { leases, .. })) => {

@@ -1,6 +1,5 @@
 //! The checks of a run that need no history checker, and its verdict.
 
-pub(super) mod accounts;
 pub(super) mod alarms;
 pub(super) mod allowed_stops;
 pub(super) mod audit_logs;
@@ -25,6 +24,7 @@ pub(super) mod recovered_commits;
 pub(super) mod rejoins;
 pub(super) mod resource_growth;
 pub(super) mod rest;
+mod restored_moments;
 pub(super) mod serving_check;
 pub(super) mod settled_disk;
 mod stored_changes;

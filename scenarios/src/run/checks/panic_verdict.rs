@@ -20,13 +20,10 @@ pub(crate) fn judge(panic: &Panic, members: &Members) -> Judged {
     }
 }
 
-/// The member that uses the machine with this name, or the last member that used it. The cluster of a drill
-/// may have more members than the run's own.
+/// The member that uses the machine with this name, or the last member that used it.
 fn on_machine(members: &Members, name: &str) -> Option<usize> {
     let mut numbers = members.cluster.members().chain((1..=members.cluster.size()).rev());
-    numbers
-        .find(|member| members.cluster.host(*member).name() == name)
-        .or_else(|| name.strip_prefix('n')?.parse().ok())
+    numbers.find(|member| members.cluster.host(*member).name() == name)
 }
 
 #[cfg(test)]

@@ -21,7 +21,19 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "clean stop" => {
             "A member stops on request, and its database then contains every applied entry."
         }
-        "drill" => "A healthy cluster handles an operator's task as the manual says.",
+        "model" => {
+            "Each answer is the model's answer in some state between the call and its return."
+        }
+        "monitor" => "Gauges show a member's state, and counters never fall.",
+        "export" => "An export has everything that its member has applied and synced.",
+        "undo" => {
+            "An undo restores the keys of a revision, and overwrites no change that it has not shown."
+        }
+        "takeover" => "After a takeover, any quorum serves all entries that etcd has acknowledged.",
+        "audit users" => "Each line of an audit log names the user of its change.",
+        "liveness: minority" => {
+            "A member without a quorum says so, and ends the streams that require a leader."
+        }
         "effective membership" => "Raft uses the last membership in the member's log.",
         "growth" => {
             "A healed cluster overwrites the same keys without growing in memory or on disk."

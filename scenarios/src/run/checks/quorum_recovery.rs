@@ -75,7 +75,13 @@ pub(crate) fn choose_core(members: &Members, dice: &mut Dice) -> Option<BTreeSet
 }
 
 /// Heals the members in `core`. Stops every other member, or cuts it off from them in one or both directions.
-pub(crate) fn heal_core(members: &Members, core: &BTreeSet<usize>, dice: &mut Dice) {
+/// Returns the members that hear nothing from the core.
+pub(crate) fn heal_core(
+    members: &Members,
+    core: &BTreeSet<usize>,
+    dice: &mut Dice,
+) -> BTreeSet<usize> {
+    let mut cut_off = BTreeSet::new();
     healing::heal_links(members);
     healing::cure(members);
     for member in core {
@@ -93,6 +99,7 @@ pub(crate) fn heal_core(members: &Members, core: &BTreeSet<usize>, dice: &mut Di
             RemainingFault::Deaf => (false, true, "cannot receive from"),
             RemainingFault::Mute => (true, false, "cannot send to"),
         };
+        members.processes.resume(outsider);
         for member in core {
             if !hears {
                 members.links.cut(*member, outsider);
@@ -103,7 +110,9 @@ pub(crate) fn heal_core(members: &Members, core: &BTreeSet<usize>, dice: &mut Di
         }
         let text = format!("member {outsider} {effect} the healed quorum");
         members.log.begin(Place::Network, None, text);
+        cut_off.extend((!hears && members.cluster.look(outsider, 0).is_some()).then_some(outsider));
     }
+    cut_off
 }
 
 impl Liveness {

@@ -1,9 +1,9 @@
 //! Runs `detcd backup save --changes` during the faults, and kills it often. The history checkers then compare
-//! restores of random revisions with the committed history.
+//! restores of random revisions and times with the committed history.
 
 use std::time::Duration;
 
-use detcd_backup_policy::changes::Moment;
+use detcd_backup_policy::changes::{Moment, Time};
 use futures_util::FutureExt;
 use futures_util::future::select;
 use openraft_rt::AsyncRuntime;
@@ -12,7 +12,10 @@ use sim::random::Stream;
 
 use super::change_site::SimulatedSite;
 use super::findings::{Findings, seconds};
+use super::judge::micros;
+use super::restored_moments;
 use crate::dice::Dice;
+use crate::run::model_log::ModelLog;
 use crate::workload::{Recorder, SavedSnapshot, StopSign, read_snapshot};
 
 const CHECKER: &str = "stored changes";
@@ -23,6 +26,7 @@ pub(super) struct StoredChanges {
     pub(super) site: SimulatedSite,
     pub(super) recorder: Recorder,
     pub(super) findings: Findings,
+    pub(super) model: ModelLog,
 }
 
 impl StoredChanges {
@@ -61,15 +65,29 @@ impl StoredChanges {
     fn check(&self, dice: &mut Dice) -> Result<(), String> {
         self.site.check()?;
         let catalog = self.site.catalog();
-        let Some(range) = catalog.revisions().pop() else { return Ok(()) };
-        let revision = dice.between(*range.start() as u64..=*range.end() as u64) as i64;
-        let route = catalog.route(Moment::Revision(revision))?;
+        let (revisions, times) = (catalog.revisions(), catalog.times());
+        let mut within =
+            |first: i64, last: i64| first + dice.below(last.abs_diff(first) + 1) as i64;
+        let revisions = revisions.iter().map(|it| Moment::Revision(within(*it.start(), *it.end())));
+        let mut moments = Vec::from_iter(revisions);
+        moments.extend(times.iter().map(|it| Moment::Time(Time(within(it.start().0, it.end().0)))));
+        moments.into_iter().try_for_each(|moment| self.restore(moment))
+    }
+
+    fn restore(&self, moment: Moment) -> Result<(), String> {
+        let route = self.site.catalog().route(moment)?;
         let stored = self.site.stored(&route);
         let file = stored.restore(&route)?;
-        let (restored, _) = read_snapshot(&file).map_err(|error| error.to_string())?;
-        if restored != revision {
-            return Err(format!("a restore of revision {revision} has revision {restored}"));
-        }
+        let (revision, _) = read_snapshot(&file).map_err(|error| error.to_string())?;
+        let (Time(time), is_asked) = match moment {
+            Moment::Time(time) => (time, true),
+            _ if moment == Moment::Revision(revision) => (route.time, false),
+            _ => return Err(format!("a restore of {moment:?} has revision {revision}")),
+        };
+        let age = (Time::now::<SimRuntime>().0 - time).unsigned_abs() * 1_000;
+        let time = (self.recorder.now().saturating_sub(age), is_asked);
+        let slack = micros(10 * self.site.client.slack());
+        self.model.timeline(|it| restored_moments::check(it, &file, revision, time, slack))?;
         // The revision may be any that the member has had since the start.
         let (member, time) = (stored.member as u64, self.recorder.now());
         self.recorder.saved(SavedSnapshot { called: 0, time, member, file });

@@ -7,16 +7,16 @@ use sim::World;
 use sim::cluster::ClusterConfig;
 use sim::random::{Key, Stream};
 
+use super::extreme_settings;
 use crate::dice::Dice;
-use crate::plan::{ClusterPlan, Drill};
+use crate::plan::{Actor, ClusterPlan};
 
 /// bcrypt's minimum cost, because password hashing slows down a run.
-pub(crate) const BCRYPT_COST: u32 = 4;
+const BCRYPT_COST: u32 = 4;
 
-pub(crate) const RSA_KEY: &[u8] = include_bytes!("../../../../sim/certificates/token.key");
-pub(crate) const ED25519_KEY: &[u8] = include_bytes!("../../../../sim/certificates/member.key");
-pub(crate) const ED25519_CERTIFICATE: &[u8] =
-    include_bytes!("../../../../sim/certificates/member.crt");
+const RSA_KEY: &[u8] = include_bytes!("../../../../sim/certificates/token.key");
+const ED25519_KEY: &[u8] = include_bytes!("../../../../sim/certificates/member.key");
+const ED25519_CERTIFICATE: &[u8] = include_bytes!("../../../../sim/certificates/member.crt");
 
 /// The smallest `--memory-budget-bytes` that a member accepts.
 const SMALL_BUDGET_BYTES: usize = 4 << 20;
@@ -29,14 +29,14 @@ const SIGNED_TOKENS_ONE_IN: u64 = 3;
 /// The lifetime of a token. It is short enough that some tokens expire during use.
 const SIGNED_TOKENS_TTL: Duration = Duration::from_secs(30);
 
-/// `--auth-token-ttl` in plans with the drill `oracle`, which lets tokens expire.
-pub(crate) const SHORT_TOKEN_TTL: Duration = Duration::from_secs(3);
+/// The lifetime of a token for the actor `callers`, whose runs are short.
+const SHORT_TOKEN_TTL: Duration = Duration::from_secs(1);
 
 /// `--watch-progress-notify-interval`.
 pub(crate) const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The settings for signed tokens. These algorithms use no randomness, so runs stay deterministic.
-fn signed_tokens(dice: &mut Dice) -> AuthToken {
+fn signed_tokens(dice: &mut Dice, ttl: Duration) -> AuthToken {
     let secret = &b"every member has this secret"[..];
     let (method, public_key, private_key) = *dice.pick(&[
         ("HS256", &b""[..], secret),
@@ -48,8 +48,13 @@ fn signed_tokens(dice: &mut Dice) -> AuthToken {
         method: method.to_owned(),
         public_key: public_key.to_vec(),
         private_key: private_key.to_vec(),
-        ttl: SIGNED_TOKENS_TTL,
+        ttl,
     })
+}
+
+/// The lifetime of simple tokens, if it is short. Signed tokens live twice as long.
+pub(crate) fn token_ttl(plan: &ClusterPlan) -> Option<Duration> {
+    (plan.has(Actor::Callers) && plan.speeds.is_default()).then_some(SHORT_TOKEN_TTL)
 }
 
 pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
@@ -83,9 +88,7 @@ pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
     }
     plan.speeds.apply(&mut config);
     config.member.bcrypt_cost = BCRYPT_COST;
-    if plan.drills.contains(&Drill::Oracle) {
-        config.member.auth_token_ttl = SHORT_TOKEN_TTL;
-    }
+    config.member.auth_token_ttl = token_ttl(plan).unwrap_or(config.member.auth_token_ttl);
     plan.sizes.apply(&mut config.member);
     let budget = world.streams().draw(Stream::Fault, Key::of("memory budget"));
     if plan.sizes.cache_bytes.is_some() && budget.below(2) == 0 {
@@ -101,8 +104,14 @@ pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
     let tokens = world.streams().draw(Stream::Fault, Key::of("signed tokens"));
     // Members with different clocks must refuse each other's signed tokens.
     if tokens.below(SIGNED_TOKENS_ONE_IN) == 0 && plan.clock_offsets.is_zero() {
-        config.member.auth_token =
-            signed_tokens(&mut Dice::new(world.streams().source(Stream::Fault, "token key")));
+        let mut dice = Dice::new(world.streams().source(Stream::Fault, "token key"));
+        // The expiry of a signed token is rounded down to seconds.
+        let ttl = token_ttl(plan).map_or(SIGNED_TOKENS_TTL, |ttl| 2 * ttl);
+        config.member.auth_token = signed_tokens(&mut dice, ttl);
+    }
+    if plan.has(Actor::Settings) {
+        let mut dice = Dice::new(world.streams().source(Stream::Fault, "extreme settings"));
+        extreme_settings::draw(&mut dice, &mut config.member, plan.speeds.is_default());
     }
     config
 }

@@ -1,16 +1,17 @@
 //! Converts reports of members to events of a history.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use detcd_api::etcdserverpb::AlarmType;
 use detcd_node::observer::Observation;
-use jepsen_like::history::{Applied, Event, LeaseChange, LeaseLine, MemberId, Micros};
+use jepsen_like::history::{Applied, Event, LeaseLine, MemberId, Micros};
+use jepsen_like::model::Store;
 use jepsen_like::observation::{self, Fact, LogId, Role, Vote};
 
 use super::attribution;
 use crate::run::faults::fault_log::FaultRecord;
-use crate::workload::{alarm_change, automatic_compaction, lease_change};
+use crate::run::model_log::{Passwords, decode};
+use crate::workload::{automatic_compaction, lease_change};
 use sim::cluster::{Record, Witness};
 
 /// Returns all events sorted by time. At equal times, events of members come before events of clients.
@@ -166,28 +167,22 @@ fn log(record: &Record) -> Option<Fact> {
     })
 }
 
-/// The applied entries, without those that an alarm refuses: CORRUPT refuses compactions and changes of leases, and
-/// NOSPACE refuses grants.
+/// The applied entries that change the model's leases or compact its keys.
 fn admitted(records: &[Record]) -> Vec<&Record> {
     let applied = records.iter().filter_map(|record| match &record.observation {
         Observation::Applied { index, command, .. } => Some((*index, command, record)),
         _ => None,
     });
-    let log: BTreeMap<u64, _> =
+    let mut log: BTreeMap<u64, _> =
         applied.clone().map(|(index, command, _)| (index, command)).collect();
-    let (mut alarms, mut refused) = (BTreeSet::new(), BTreeSet::new());
-    for (index, command) in log {
-        let refuses = |(kind, _): &(AlarmType, u64)| {
-            *kind == AlarmType::Corrupt
-                || lease_change(command).is_some_and(|(_, change)| change == LeaseChange::Granted)
-        };
-        match alarm_change(command) {
-            Some((alarm, true)) => alarms.insert(alarm),
-            Some((alarm, false)) => alarms.remove(&alarm),
-            None => alarms.iter().any(refuses) && refused.insert(index),
-        };
-    }
-    applied.filter(|(index, ..)| !refused.contains(index)).map(|(.., record)| record).collect()
+    let mut store = Store::default();
+    log.retain(|_, entry| {
+        let summary = |store: &Store| (store.tables.leases.len(), store.keys.compacted());
+        let before = summary(&store);
+        decode(entry, Passwords::Ignore).iter().for_each(|command| store.apply(command));
+        summary(&store) != before
+    });
+    applied.filter(|(index, ..)| log.contains_key(index)).map(|(.., record)| record).collect()
 }
 
 /// Changes of leases, at the time when the first member applied them.

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use detcd_audit::Filter;
-use sim::cluster::{ClientHost, Cluster, ClusterConfig, Record, Status};
+use sim::cluster::{ClientHost, Cluster, Record, Status};
 use sim::network::SimNetwork;
 use sim::{Host, World};
 
@@ -45,13 +44,8 @@ pub struct Members {
 impl Members {
     pub(crate) fn boot(world: &World, plan: &ClusterPlan) -> Self {
         let audit = plan.audit.then(audit_logs::filter);
-        let members = Self::boot_with(world, &config::draw(world, plan), audit);
-        clock_offsets::set(world, &members.cluster, plan.clock_offsets);
-        members
-    }
-
-    pub(crate) fn boot_with(world: &World, config: &ClusterConfig, audit: Option<Filter>) -> Self {
-        let cluster = Cluster::boot_with_audit(world, config, audit);
+        let cluster = Cluster::boot_with_audit(world, &config::draw(world, plan), audit);
+        clock_offsets::set(world, &cluster, plan.clock_offsets);
         let log = FaultLog::new(world);
         let (steps, disks) = (StepCounts::new(log.clone()), DiskDamage::default());
         Self {

@@ -4,6 +4,7 @@ pub(super) mod attribution;
 pub(super) mod clock_offsets;
 pub(super) mod config;
 pub(super) mod disk_damage;
+pub(super) mod extreme_settings;
 pub(super) mod links;
 pub(super) mod member_events;
 pub(super) mod members;

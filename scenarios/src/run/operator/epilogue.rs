@@ -1,83 +1,123 @@
-//! Ends a clean run with the mistake or the drills of its plan. The history does not include this part.
+//! Ends a clean run with the undo, the takeover and the mistake of its plan. The history does not include this part.
 
 use std::time::Duration;
 
+use detcd_api::etcdserverpb::AuthDisableRequest;
+use futures_util::FutureExt;
+use jepsen_like::calls::Log;
+use openraft_rt::AsyncRuntime;
+use sim::SimRuntime;
 use sim::random::Stream;
 
-use super::drills::Instructor;
 use super::mistakes::{CarelessOperator, Checked, Trouble};
+use super::takeover::Takeover;
 use crate::dice::Dice;
-use crate::plan::{Action, ClusterPlan, Plan};
+use crate::plan::{Actor, Plan};
+use crate::run::actors::undo;
+use crate::run::checks::change_site::SimulatedSite;
 use crate::run::checks::findings::Findings;
 use crate::run::cluster::members::Members;
-use crate::run::shared::Shared;
-use crate::workload::{Machine, Recorder, Session};
+use crate::run::model_log::ModelLog;
+use crate::workload::{Login, Machine, Recorder, Session};
 
-/// Returns the descriptions of the mistake or the drills for which the cluster was in the right state. `limit` is the
-/// time limit of a recovery.
-pub(crate) async fn run(
-    plan: &Plan,
-    members: &Members,
-    recorder: &Recorder,
-    findings: &Findings,
-    limit: Duration,
-) -> Vec<String> {
-    let (world, cluster, mut made) = (&members.world, &plan.cluster, Vec::new());
-    if plan.workload.users > 0 {
-        return made;
-    }
-    let (members, dice) =
-        (members.clone(), Dice::new(world.streams().source(Stream::Fault, "mistake")));
-    // Returns whether the cluster was in the right state.
-    let report = |begin, checker, name, result: Checked| match result {
-        Ok(()) => true,
-        Err(Trouble::Unsuitable) => false,
-        Err(Trouble::Violation(problem) | Trouble::WrongAnswer(problem)) => {
-            findings.add_since(begin, checker, format!("after `{name}`, {problem}"));
-            true
-        }
-    };
-    if let Some(mistake) = cluster.mistake {
-        members.log.note(&mistake.description());
-        let (begin, client) = (world.true_time(), members.client("careless-operator"));
-        let session = Session::new(Machine::new(client.clone(), world), recorder);
-        let result = CarelessOperator { members, client, session, dice, limit }.make(mistake).await;
-        made.extend(
-            report(begin, "mistake", mistake.name(), result).then(|| mistake.description()),
-        );
-    } else if cluster.speeds.is_default() {
-        let (client, variants) = (members.client("instructor"), Shared::default());
-        for (place, drill) in cluster.drills.iter().copied().enumerate() {
-            members.log.note(&drill.description());
-            let dice = Dice::new(world.streams().source(Stream::Fault, drill.name()));
-            let instructor = Instructor {
-                members: members.clone(),
-                client: client.clone(),
-                dice,
-                variants: variants.clone(),
-                plan: ClusterPlan { auto_compaction: auto_compaction(plan), ..cluster.clone() },
-            };
-            let begin = world.true_time();
-            let result = client
-                .host()
-                .spawn(instructor.conduct(drill, place + 1 == cluster.drills.len()))
-                .await;
-            let result = result.expect("a drill does not panic");
-            made.extend(report(begin, "drill", drill.name(), result).then(|| drill.description()));
-            made.append(&mut variants.lock());
-            if !findings.list().is_empty() {
-                break;
-            }
-        }
-    }
-    made
+pub(crate) struct Epilogue<'a> {
+    pub(crate) plan: &'a Plan,
+    pub(crate) members: &'a Members,
+    pub(crate) log: &'a ModelLog,
+    pub(crate) recorder: &'a Recorder,
+    pub(crate) findings: &'a Findings,
+    /// The bucket of the run's backups.
+    pub(crate) site: Option<SimulatedSite>,
+    /// The time limit of a recovery.
+    pub(crate) limit: Duration,
 }
 
-/// The period of automatic compaction, which a `reload` step may have turned on.
-fn auto_compaction(plan: &Plan) -> Duration {
-    let reloaded = plan.steps.iter().filter_map(|step| match &step.action {
-        Action::Reload(_, reload) => reload.auto_compaction,
-        _ => None,
-    });
-    reloaded.fold(plan.cluster.auto_compaction, Duration::max)
+impl Epilogue<'_> {
+    /// Returns the description of each part. It says so if the cluster was in no state for that part.
+    pub(crate) async fn run(self) -> Vec<String> {
+        let (members, cluster) = (self.members, &self.plan.cluster);
+        let dice = |name| Dice::new(members.world.streams().source(Stream::Fault, name));
+        let mut done = Vec::new();
+        if let Some(site) = self.site.clone().filter(|_| cluster.has(Actor::Undo)) {
+            let undoing =
+                site.client.host().spawn(undo::run(site.clone(), self.log.clone(), dice("undo")));
+            let undoing = async { undoing.await.expect("an undo does not panic") };
+            done.push(self.perform("undo", Actor::Undo.description(), undoing).await);
+        }
+        if cluster.has(Actor::Takeover) {
+            let client = members.client("takeover");
+            let takeover = Takeover::new(self.plan, members, self.log, &client, dice("takeover"));
+            let taking_over = async {
+                self.disable_auth().await?;
+                client.host().spawn(takeover.run()).await.expect("a takeover does not panic")
+            };
+            done.push(self.perform("takeover", Actor::Takeover.description(), taking_over).await);
+        }
+        if let Some(mistake) = cluster.mistake {
+            let client = members.client("careless-operator");
+            let session = Session::new(Machine::new(client.clone(), &members.world), self.recorder);
+            let (members, dice, limit) = (members.clone(), dice("mistake"), self.limit);
+            let making = async {
+                self.disable_auth().await?;
+                let made =
+                    CarelessOperator { members, client, session, dice, limit }.make(mistake).await;
+                made.map_err(|trouble| match trouble {
+                    Trouble::Violation(it) => {
+                        Trouble::Violation(format!("after `{}`, {it}", mistake.name()))
+                    }
+                    Trouble::Unsuitable => trouble,
+                })
+            };
+            done.push(self.perform("mistake", mistake.description(), making).await);
+        }
+        done
+    }
+
+    async fn perform(
+        &self,
+        checker: &str,
+        description: String,
+        part: impl Future<Output = Checked>,
+    ) -> String {
+        let begin = self.members.world.true_time();
+        let result = if self.findings.list().is_empty() {
+            self.members.log.note(&description);
+            part.await
+        } else {
+            Err(Trouble::Unsuitable)
+        };
+        match result {
+            Ok(()) => {}
+            Err(Trouble::Unsuitable) => {
+                return format!("skipped in an unsuitable cluster: {description}");
+            }
+            Err(Trouble::Violation(problem)) => self.findings.add_since(begin, checker, problem),
+        }
+        description
+    }
+
+    /// The checks of takeovers and mistakes do not log in.
+    async fn disable_auth(&self) -> Checked {
+        if !self.log.look(|store| store.tables.accounts.is_enabled) {
+            return Ok(());
+        }
+        let leader = self.members.leader().ok_or(Trouble::Unsuitable)?;
+        let client = self.members.client("administrator");
+        let mut site = SimulatedSite::new(self.members, client.clone(), Duration::ZERO);
+        site.login = Some(Login::root());
+        let disabling = async move {
+            site.api(leader)
+                .await
+                .ok()?
+                .auth()
+                .auth_disable(AuthDisableRequest {})
+                .boxed()
+                .await
+                .ok()?;
+            // The other members apply the change with the next heartbeat.
+            SimRuntime::sleep(Duration::from_millis(300) + site.client.slack()).await;
+            Some(())
+        };
+        client.host().spawn(disabling).await.ok().flatten().ok_or(Trouble::Unsuitable)
+    }
 }

@@ -42,7 +42,7 @@ impl Run {
             let disturbing = audit_logs::disturb(self.members.clone(), tasks.stop.clone());
             tasks.start(&self.machine("saboteur"), disturbing);
         }
-        let backups = self.plan.cluster.backups.then(|| {
+        let backups = self.plan.cluster.has_backups().then(|| {
             let client = self.members.client("backup");
             let backups = Backups::new(
                 &self.members,
@@ -50,7 +50,9 @@ impl Run {
                 self.crew().login(),
                 &self.recorder,
                 &self.findings,
+                &self.model,
             );
+            *self.site.lock() = Some(backups.site());
             tasks
                 .start(&Machine::new(client, &self.world), backups.clone().run(tasks.stop.clone()));
             backups

@@ -29,26 +29,23 @@ const POLL: Duration = Duration::from_millis(50);
 /// No client of the workload uses this id.
 const LEASE: i64 = i64::MAX;
 
-/// Why a mistake or a drill did not end well.
+/// Why a part of the epilogue did not end well.
 pub(crate) enum Trouble {
     /// The cluster is in no state for it. Nothing was checked.
     Unsuitable,
-    /// A late effect of the faults may be the cause, so a timed drill tries again.
     Violation(String),
-    /// A violation that no delay explains.
-    WrongAnswer(String),
 }
 
 impl fmt::Display for Trouble {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unsuitable => out.write_str("the cluster is in no state for it"),
-            Self::Violation(problem) | Self::WrongAnswer(problem) => out.write_str(problem),
+            Self::Violation(problem) => out.write_str(problem),
         }
     }
 }
 
-pub(super) type Checked<T = ()> = Result<T, Trouble>;
+pub(crate) type Checked<T = ()> = Result<T, Trouble>;
 
 pub(crate) struct CarelessOperator {
     pub(crate) members: Members,
@@ -59,13 +56,8 @@ pub(crate) struct CarelessOperator {
     pub(crate) limit: Duration,
 }
 
-pub(super) fn require(holds: bool, problem: impl FnOnce() -> String) -> Checked {
+pub(crate) fn require(holds: bool, problem: impl FnOnce() -> String) -> Checked {
     if holds { Ok(()) } else { Err(Trouble::Violation(problem())) }
-}
-
-/// Like [`require`], for a promise that also holds under faults.
-pub(super) fn insist(holds: bool, problem: impl FnOnce() -> String) -> Checked {
-    if holds { Ok(()) } else { Err(Trouble::WrongAnswer(problem())) }
 }
 
 impl CarelessOperator {

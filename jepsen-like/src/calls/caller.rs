@@ -1,0 +1,252 @@
+//! A client that calls random methods as random users. It repeats calls, overlaps them, and abandons some.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use detcd_api::Error;
+use detcd_api::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
+use futures_util::future::join_all;
+use prost::Message;
+use prost_reflect::MethodDescriptor;
+use tonic::Status;
+
+use super::check::command_of;
+use super::generate::Generator;
+use super::methods::{self, METHODS};
+use super::record::{self, decode};
+use super::{Call, Calls, Credential, Limits, Log, Token, wire};
+use crate::dice::Dice;
+use crate::history::{Info, InfoKind, OpId, Refusal, RefusalKind, Request};
+use crate::workload::{Channel, End, Endpoints, Recorder, StopSign, WINDOW_BYTES, World, end_of};
+
+pub(super) const PATIENCE: Duration = Duration::from_millis(1_500);
+const ROOT: &str = "root";
+
+#[derive(Debug, Clone)]
+pub struct Caller<W: World, L> {
+    pub machine: W,
+    pub log: L,
+    pub calls: Calls,
+    pub recorder: Recorder,
+    pub members: Endpoints,
+    pub limits: Limits,
+    /// The user that the machine's TLS certificate names.
+    pub certificate: Option<&'static str>,
+}
+
+/// A caller's way to one member.
+#[derive(Debug, Clone)]
+pub(super) struct Route<C> {
+    pub(super) member: usize,
+    pub(super) channel: C,
+}
+
+/// A method, its encoded request, and the user who should send it.
+pub(super) type Draft = (&'static MethodDescriptor, Bytes, Option<String>);
+
+impl<W: World, L: Log> Caller<W, L> {
+    /// Sends calls until `stop` is raised. `pace` is the mean pause between two groups of calls.
+    pub async fn call(self, name: String, pace: Duration, stop: StopSign) {
+        let (weights, mut channels) = (self.weights(), BTreeMap::new());
+        let mut dice = self.machine.dice(&name);
+        while !stop.is_raised() {
+            self.machine.sleep(dice.around(pace)).await;
+            let member = self.members.pick(&mut dice);
+            if channels.get(&member).is_none_or(W::Channel::is_closed) || dice.percent(2) {
+                let Some(route) = self.connect(member, WINDOW_BYTES).await else { continue };
+                channels.insert(member, route.channel);
+            }
+            let route = Route { member, channel: channels[&member].clone() };
+            let mut group = Vec::new();
+            for _ in 0..*dice.pick(&[1, 1, 1, 1, 1, 1, 2, 2, 3, 8]) {
+                let (method, request, user) = self.draw(&weights, &mut dice);
+                let credential = self.credential(&route, user, &mut dice).await;
+                let patience = if dice.percent(4) { dice.millis(0..=6) } else { self.patience() };
+                group.push(self.send(&route, method, request, credential, patience));
+            }
+            if join_all(group).await.iter().all(Option::is_none) {
+                channels.remove(&member);
+            }
+        }
+    }
+
+    /// Each run has its own favourite methods, and omits some others.
+    pub(super) fn weights(&self) -> Vec<u64> {
+        let mut dice = self.machine.dice("weights of methods");
+        let weight = |method: &MethodDescriptor| {
+            let usual = match (method.parent_service().name(), method.name()) {
+                (_, "Watch" | "Observe") => 0,
+                (_, "Put" | "Txn" | "Range") => 40,
+                (_, "RoleGrantPermission" | "DeleteRange" | "RangeStream") => 16,
+                (_, "Compact" | "UserGrantRole" | "UserAdd" | "RoleAdd" | "AuthEnable") => 6,
+                ("Lease", _) => 6,
+                ("Auth", _) | (_, "Alarm") => 3,
+                _ => 1,
+            };
+            usual * dice.pick(&[0, 1, 1, 1, 1, 4]) + u64::from(method.name() == "Put")
+        };
+        METHODS.iter().map(weight).collect()
+    }
+
+    pub(super) fn draw(&self, weights: &[u64], dice: &mut Dice) -> Draft {
+        if dice.percent(12) {
+            let recorded = self.calls.lock();
+            let earlier = recorded.calls.iter().rev().nth(dice.index(6));
+            if let Some(call) = earlier {
+                let user = call.credential.user().filter(|_| dice.percent(50)).map(String::from);
+                return (call.method, call.request.clone(), user.or_else(|| self.any_user(dice)));
+            }
+        }
+        loop {
+            // An alarm stops most writes, so it should end soon.
+            let has_alarm = self.log.look(|store| !store.tables.alarms.is_empty());
+            let method = match has_alarm && dice.percent(20) {
+                true => methods::named("Alarm"),
+                false => &METHODS[dice.weighted(weights)],
+            };
+            if let Some(draft) = self.draw_for(method, dice) {
+                return draft;
+            }
+        }
+    }
+
+    pub(super) fn draw_for(
+        &self,
+        method: &'static MethodDescriptor,
+        dice: &mut Dice,
+    ) -> Option<Draft> {
+        let (mut request, user) = self.log.look(|store| {
+            let mut generator = Generator::new(store, dice);
+            (generator.request(method), generator.user())
+        });
+        let is_for_all = ["KV", "Lease", "Watch"].contains(&method.parent_service().name());
+        let user = match dice.weighted(&[if is_for_all { 8 } else { 60 }, 10, 1]) {
+            0 => Some(ROOT.to_owned()),
+            1 => user,
+            _ => None,
+        };
+        let is_admitted = self.limits.admit(method, &mut request);
+        is_admitted.then(|| (method, request.encode_to_vec().into(), user))
+    }
+
+    fn any_user(&self, dice: &mut Dice) -> Option<String> {
+        self.log.look(|store| Generator::new(store, dice).user())
+    }
+
+    pub(super) async fn connect(&self, member: usize, window: u32) -> Option<Route<W::Channel>> {
+        let channel = self.machine.connect(member, PATIENCE, window).await?;
+        Some(Route { member, channel })
+    }
+
+    pub(super) fn patience(&self) -> Duration {
+        PATIENCE + self.machine.slack()
+    }
+
+    /// Usually the user's newest token, and sometimes any earlier token.
+    pub(super) async fn credential(
+        &self,
+        route: &Route<W::Channel>,
+        user: Option<String>,
+        dice: &mut Dice,
+    ) -> Credential {
+        let nobody = self.certificate.map_or(Credential::None, Credential::Certificate);
+        let Some(user) = user else { return nobody };
+        let (is_enabled, password) = self.log.look(|store| {
+            let accounts = &store.tables.accounts;
+            (accounts.is_enabled, accounts.password(&user).map(String::from))
+        });
+        let known = match dice.percent(8) {
+            true => {
+                let tokens = &self.calls.lock().tokens;
+                tokens.get(dice.index(tokens.len())).cloned()
+            }
+            false => self.usable_token(&user),
+        };
+        match (known, password.filter(|_| is_enabled)) {
+            (Some(token), _) => Credential::Token(token),
+            (None, None) => nobody,
+            (None, Some(password)) => {
+                let login = AuthenticateRequest { name: user.clone(), password }.encode_to_vec();
+                let (method, patience) = (methods::named("Authenticate"), self.patience());
+                self.send(route, method, login.into(), nobody.clone(), patience).await;
+                self.usable_token(&user).map_or(nobody, Credential::Token)
+            }
+        }
+    }
+
+    /// The user's newest token, unless its last use was refused.
+    fn usable_token(&self, user: &str) -> Option<Arc<Token>> {
+        let recorded = self.calls.lock();
+        let token = recorded.tokens.iter().rfind(|token| token.user == user)?;
+        let is_same =
+            |call: &&Call| call.credential.token().is_some_and(|it| it.text == token.text);
+        let last_answer = recorded.calls.iter().rfind(is_same).and_then(|it| it.answer.as_ref());
+        let error = last_answer.and_then(|answer| Error::from_status(answer.as_ref().err()?));
+        let is_refused = matches!(error, Some(Error::InvalidAuthToken | Error::AuthOldRevision));
+        (!is_refused).then(|| token.clone())
+    }
+
+    /// Returns whether the call has succeeded, or `None` without an answer.
+    pub(super) async fn send(
+        &self,
+        route: &Route<W::Channel>,
+        method: &'static MethodDescriptor,
+        request: Bytes,
+        credential: Credential,
+        patience: Duration,
+    ) -> Option<bool> {
+        let (member, recorder) = (route.member, &self.recorder);
+        let operation = record::request(method.name(), &request).map(|it| (recorder.new_op(), it));
+        if let Some((op, request)) = &operation {
+            recorder.invoke(*op, recorder.new_client(), member as u64, request);
+        }
+        let begin = self.log.position(member);
+        let token = credential.token().map(|token| token.text.as_str());
+        let calling = wire::call(route.channel.clone(), method, token, request.clone());
+        let answer = self.machine.timeout(patience, calling).await.ok();
+        if let Some((op, request)) = &operation {
+            self.record_end(*op, method, request, answer.as_ref());
+        }
+        let mut call = Call { method, request, credential, member, begin, end: begin, answer };
+        if let Some(Ok(response)) = &call.answer {
+            self.log.succeeded(command_of(&call), response);
+        }
+        call.end = self.log.position(member);
+        let mut recorded = self.calls.lock();
+        if let ("Authenticate", Some(Ok(response))) = (method.name(), &call.answer) {
+            let user = decode::<AuthenticateRequest>(&call.request).name;
+            let text = decode::<AuthenticateResponse>(response).token;
+            recorded.tokens.push(Arc::new(Token { user, text, received: call.end }));
+        }
+        let has_succeeded = call.answer.as_ref().map(Result::is_ok);
+        recorded.calls.push(call);
+        has_succeeded
+    }
+
+    fn record_end(
+        &self,
+        op: OpId,
+        method: &MethodDescriptor,
+        request: &Request,
+        answer: Option<&Result<Bytes, Status>>,
+    ) {
+        let recorder = &self.recorder;
+        match answer.map(|answer| answer.as_ref().map_err(end_of)) {
+            Some(Ok(response)) => {
+                recorder.ok(op, record::response(method.name(), response));
+                if let Request::Compact(compact) = request {
+                    recorder.knowledge(|it| it.compacted = it.compacted.max(compact.revision));
+                }
+            }
+            // The model judges the reason. The history only needs to know that the call had no effect.
+            Some(Err(End::Fail(Refusal { text, .. }))) => {
+                let text = format!("refused: {text}");
+                recorder.fail(op, Refusal { kind: RefusalKind::NotServed, text });
+            }
+            Some(Err(End::Info(info))) => recorder.info(op, info),
+            None => recorder.info(op, Info::from(InfoKind::Timeout)),
+        }
+    }
+}

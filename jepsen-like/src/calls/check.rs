@@ -1,0 +1,421 @@
+//! Judges the answer to each call by the model's states between the call and its return.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use detcd_api::Error;
+use detcd_api::etcdserverpb::*;
+use prost::Message;
+use prost_reflect::{DynamicMessage, MessageDescriptor};
+use tonic::{Code, Status};
+
+use super::record::decode;
+use super::{Call, Calls, Credential, Recorded, Timeline, check_watches};
+use crate::history::Micros;
+use crate::model::{Answer, Command, Effect, Requester, Store};
+
+/// A member checks these against its own state, without a read index.
+const LOCAL_REFUSALS: [Error; 7] = [
+    Error::PermissionDenied,
+    Error::UserEmpty,
+    Error::UserNotFound,
+    Error::AuthNotEnabled,
+    Error::AuthFailed,
+    Error::NoPasswordUser,
+    Error::NoSpace,
+];
+/// The permission for these is checked in an earlier state than the one that answers.
+const CHECKED_EARLY: [&str; 4] = ["LeaseGrant", "LeaseKeepAlive", "LeaseTimeToLive", "Alarm"];
+/// A member may notice the expiry of a token this much later.
+const EXPIRY_MARGIN: Micros = 300_000;
+/// In seconds. A member raises a lower TTL to its minimum, which is at most this.
+const TTL_MIN_MAX: i64 = 10;
+
+#[derive(Debug, Clone, Default)]
+pub struct Options {
+    /// A period without faults. Within it, every call must get the model's answer, and soon.
+    pub healthy: Range<Micros>,
+    /// The longest time that an answer or an event may take in that period.
+    pub latency_max: Micros,
+    /// Whether a write may be refused for the quota before there is an alarm.
+    pub has_quota: bool,
+    /// How long a simple token may be idle. A signed token is valid for twice this time.
+    pub token_ttl: Option<Micros>,
+    /// Whether the members' clocks keep their rate and never jump.
+    pub has_true_clocks: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Problem {
+    pub period: Range<Micros>,
+    /// The same for all occurrences of a bug, as far as possible.
+    pub summary: String,
+    pub details: String,
+}
+
+/// Returns the earliest problem.
+pub fn check(timeline: &Timeline, calls: &Calls, options: &Options) -> Option<Problem> {
+    let recorded = calls.lock();
+    let mut problems = Vec::from_iter(check_log(timeline));
+    problems.extend(check_expiries(timeline).filter(|_| options.has_true_clocks));
+    problems.extend(check_answers(timeline, &recorded.calls, options));
+    for call in &recorded.calls {
+        let checked = check_header(timeline, call)
+            .and_then(|()| check_token_age(timeline, &recorded, call, options))
+            .and_then(|()| check_service(call, options));
+        problems.extend(checked.err().map(|summary| problem(call, summary, "")));
+    }
+    let streams = recorded.streams.iter();
+    problems.extend(streams.filter_map(|it| check_watches::check(timeline, it, options).err()));
+    problems.into_iter().min_by_key(|problem| problem.period.end)
+}
+
+fn check_log(timeline: &Timeline) -> Option<Problem> {
+    let mut pairs = timeline.entries().iter().zip(&timeline.moments()[1..]);
+    let (entry, moment) = pairs.find(|(entry, moment)| entry.revision != moment.revision)?;
+    let method = entry.command.as_ref().map_or("an empty entry", |command| command.method);
+    Some(Problem {
+        period: entry.time..entry.time,
+        summary: format!(
+            "after {method} in the log, a member and the model have different revisions"
+        ),
+        details: format!("the model has {} after {entry:?}", moment.revision),
+    })
+}
+
+/// The history checkers skip a lease whose id is granted again.
+fn check_expiries(timeline: &Timeline) -> Option<Problem> {
+    let mut granted = BTreeMap::new();
+    for (entry, states) in timeline.entries().iter().zip(timeline.moments().windows(2)) {
+        let (before, after) = (&states[0].tables.leases, &states[1].tables.leases);
+        let Some(command) = entry.command.as_ref().filter(|_| before.len() != after.len()) else {
+            continue;
+        };
+        if command.method == "LeaseGrant" {
+            granted.insert(decode::<LeaseGrantRequest>(&command.request).id, entry.time);
+        } else if command.by == Requester::Cluster {
+            let id = decode::<LeaseRevokeRequest>(&command.request).id;
+            if (entry.time - granted[&id] + 1_000) / 1_000_000 < before[&id].unsigned_abs() {
+                let (summary, details) =
+                    ("a lease expires before its TTL".to_owned(), format!("lease {id}"));
+                return Some(Problem { period: granted[&id]..entry.time, summary, details });
+            }
+        }
+    }
+    None
+}
+
+/// A call that no state has explained yet.
+struct Open<'a> {
+    call: &'a Call,
+    answer: Result<&'a [u8], &'a Status>,
+    command: Command,
+    /// The places in the timeline of the first state that the member may have had, of the first one that may answer,
+    /// and of the last one.
+    local: usize,
+    first: usize,
+    last: usize,
+    /// Whether the credential was valid in some state so far, and whether authentication was disabled in one.
+    was_valid: bool,
+    was_disabled: bool,
+    difference: Option<String>,
+}
+
+fn check_answers(timeline: &Timeline, calls: &[Call], options: &Options) -> Option<Problem> {
+    let mut waiting: Vec<_> =
+        calls.iter().filter_map(|it| Open::new(timeline, it, options)).collect();
+    waiting.sort_by_key(|open| std::cmp::Reverse(open.local));
+    let (mut store, mut active) = (Store::default(), Vec::new());
+    let first_call = calls.iter().map(|call| call.begin.committed).min()?;
+    for place in 0..timeline.moments().len() {
+        active.extend(std::iter::from_fn(|| waiting.pop_if(|open| open.local <= place)));
+        let entry = timeline.entries().get(place);
+        let command = entry.and_then(|entry| entry.command.as_ref());
+        let next = command.and_then(|command| Some((command, store.predict(command).1?)));
+        active.retain_mut(|open| !open.is_explained(&mut store, place, next.as_ref(), timeline));
+        if let Some(open) = active.iter().find(|open| open.last <= place) {
+            let difference = open.difference.as_deref().unwrap_or("no state has its revision");
+            let summary = match open.answer {
+                Ok(_) => "has a wrong response".to_owned(),
+                Err(status) => format!("fails with \"{}\"", status.message()),
+            };
+            return Some(problem(open.call, summary, difference));
+        }
+        if let Some((entry, (command, effect))) = entry.zip(next.as_ref())
+            && entry.index > first_call
+            && Store::changes_accounts(command.method)
+            && !calls.iter().any(|call| may_cause(&mut store, call, entry.index, effect))
+        {
+            let summary = format!("{} takes effect, but no call explains it", command.method);
+            return Some(Problem {
+                period: entry.time..entry.time,
+                summary,
+                details: format!("{entry:?}"),
+            });
+        }
+        command.into_iter().for_each(|command| store.apply(command));
+    }
+    None
+}
+
+fn may_cause(store: &mut Store, call: &Call, index: u64, effect: &Effect) -> bool {
+    let is_in_time = match &call.answer {
+        Some(Ok(_)) => index <= call.end.committed,
+        Some(Err(status)) => is_outage(status),
+        None => true,
+    };
+    let command = || Command { by: Requester::Cluster, ..command_of(call) };
+    is_in_time
+        && call.begin.committed < index
+        && Store::changes_accounts(call.method.name())
+        && store.predict(&command()).1.as_ref() == Some(effect)
+}
+
+impl<'a> Open<'a> {
+    /// `None` if the model cannot judge the answer.
+    fn new(timeline: &Timeline, call: &'a Call, options: &Options) -> Option<Self> {
+        let answer = call.answer.as_ref()?.as_deref();
+        let error = answer.err().and_then(Error::from_status);
+        let is_judged = match (answer, error) {
+            (Ok(_), _) => true,
+            (Err(status), _) if is_outage(status) => false,
+            (_, Some(Error::NoSpace)) if options.has_quota => false,
+            // A member may forget tokens. Another checker finds the cause of CORRUPT.
+            (_, Some(Error::InvalidAuthToken | Error::AuthOldRevision | Error::Corrupt)) => false,
+            (_, Some(Error::NotSupportedForLearner)) => false,
+            (_, Some(Error::PermissionDenied | Error::UserEmpty)) => true,
+            _ => Store::knows_refusals(call.method.name()),
+        };
+        let is_local =
+            error.is_some_and(|it| LOCAL_REFUSALS.contains(&it)) || !is_linearizable(call);
+        let first = if is_local { call.begin.local } else { call.begin.committed };
+        let mut command = command_of(call);
+        if let (Some(token), Requester::User { auth_revision, .. }) =
+            (call.credential.token().filter(|token| token.is_signed()), &mut command.by)
+        {
+            *auth_revision = timeline.at(token.received.committed).tables.accounts.revision;
+        }
+        is_judged.then(|| Self {
+            call,
+            answer,
+            command,
+            local: timeline.place(call.begin.local),
+            first: timeline.place(first),
+            last: timeline.place(call.end.committed),
+            was_valid: false,
+            was_disabled: false,
+            difference: None,
+        })
+    }
+
+    /// Whether the answer is right in the state `store`, which has this place in the timeline. A change must equal the
+    /// effect of the `next` entry.
+    fn is_explained(
+        &mut self,
+        store: &mut Store,
+        place: usize,
+        next: Option<&(&Command, Effect)>,
+        timeline: &Timeline,
+    ) -> bool {
+        let (method, accounts) = (self.command.method, store.tables.accounts.clone());
+        self.was_disabled |= !accounts.is_enabled;
+        self.was_valid |= is_valid(&self.call.credential, &accounts, timeline);
+        if self.answer.is_ok() && self.was_valid && CHECKED_EARLY.contains(&method) {
+            let refusals = store.predict(&self.command).0.err().unwrap_or_default();
+            if refusals.iter().all(|it| [Error::NoSpace, Error::LeaseExist].contains(it)) {
+                self.command.by = Requester::Cluster;
+            }
+        }
+        let has_revision =
+            |revision| (store.keys.revision()..=store.keys.revision() + 1).contains(&revision);
+        if place < self.first || !revision_of_keys(self.call).is_none_or(has_revision) {
+            return false;
+        }
+        // A member ignores credentials while authentication is disabled.
+        let anonymous = Command { by: Requester::Anonymous, ..self.command.clone() };
+        // A member may also refuse a malformed request before it looks at the token.
+        let needs_no_user = ["Authenticate", "AuthStatus", "Check", "List"].contains(&method)
+            || (self.answer.is_err() && !self.was_valid);
+        let commands =
+            [(self.was_disabled || needs_no_user, &anonymous), (self.was_valid, &self.command)];
+        let mut difference = "its token is no longer valid".to_owned();
+        for (_, command) in commands.into_iter().filter(|(is_possible, _)| *is_possible) {
+            let (right, effect) = store.predict(command);
+            let is_logged = |(logged, next): &(&Command, Effect)| {
+                let is_by_user = !accounts.is_enabled
+                    || command.by == Requester::Cluster
+                    || logged.by.name() == command.by.name();
+                place < self.last && effect.as_ref() == Some(next) && is_by_user
+            };
+            difference = match compare(&right, self.answer, method) {
+                Ok(()) if effect.is_none() || next.is_some_and(is_logged) => return true,
+                Ok(()) => "the log does not have its effect".to_owned(),
+                Err(difference) => difference,
+            };
+        }
+        if self.difference.is_none() || place <= timeline.place(self.call.begin.committed) {
+            self.difference = Some(difference);
+        }
+        false
+    }
+}
+
+pub(super) fn is_valid(
+    credential: &Credential,
+    accounts: &crate::model::Accounts,
+    timeline: &Timeline,
+) -> bool {
+    credential.token().is_none_or(|token| {
+        let issued = timeline.at(token.received.committed).tables.accounts.revision;
+        token.is_signed() || accounts.accepts_token(&token.user, issued)
+    })
+}
+
+fn compare(right: &Answer, given: Result<&[u8], &Status>, method: &str) -> Result<(), String> {
+    match (right, given) {
+        (Ok(reply), Ok(response)) => reply(response),
+        (Err(reasons), Err(status))
+            if reasons.iter().any(|it| it.message() == status.message()) =>
+        {
+            Ok(())
+        }
+        // These methods ask for a user before they look at the request, or after.
+        (Err(_), Err(_)) if !Store::knows_refusals(method) => Ok(()),
+        (Err(reasons), _) => Err(format!("it should fail with \"{}\"", reasons[0])),
+        (Ok(_), Err(_)) => Err("it should succeed".to_owned()),
+    }
+}
+
+/// The command for the model. It names what the member has chosen for a lease.
+pub(super) fn command_of(call: &Call) -> Command {
+    let (method, mut request) = (call.method.name(), call.request.clone());
+    if let ("LeaseGrant", Some(Ok(response))) = (method, &call.answer) {
+        let (asked, given): (LeaseGrantRequest, LeaseGrantResponse) =
+            (decode(&request), decode(response));
+        let id = if asked.id == 0 { given.id.max(1) } else { asked.id };
+        let ttl = asked.ttl.max(given.ttl.clamp(1, TTL_MIN_MAX));
+        request = LeaseGrantRequest { id, ttl }.encode_to_vec().into();
+    }
+    let by = call.credential.user().map_or(Requester::Anonymous, Requester::user);
+    Command { method, request, by }
+}
+
+/// Whether a fault explains the error. The outcome of such a call is unknown.
+fn is_outage(status: &Status) -> bool {
+    match (Error::from_status(status), status.code()) {
+        (_, Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled) => true,
+        (Some(error), _) => error == Error::RequestTooManyRequests,
+        (None, code) => [Code::Unknown, Code::Internal, Code::ResourceExhausted].contains(&code),
+    }
+}
+
+fn is_linearizable(call: &Call) -> bool {
+    let is_local_read = |op: &RequestOp| matches!(&op.request, Some(request_op::Request::RequestRange(range)) if range.serializable);
+    match call.method.name() {
+        "Range" | "RangeStream" => !decode::<RangeRequest>(&call.request).serializable,
+        "Txn" => {
+            let txn: TxnRequest = decode(&call.request);
+            !txn.success.iter().chain(&txn.failure).all(is_local_read)
+        }
+        "Put" | "DeleteRange" | "Compact" | "LeaseGrant" | "LeaseRevoke" | "Alarm" => true,
+        _ => call.method.parent_service().name() == "Auth",
+    }
+}
+
+/// The revision in the header of a response for keys.
+fn revision_of_keys(call: &Call) -> Option<i64> {
+    let is_for_keys = ["Range", "Put", "DeleteRange", "Txn"].contains(&call.method.name());
+    header(call).filter(|_| is_for_keys).map(|header| header.revision)
+}
+
+fn header(call: &Call) -> Option<ResponseHeader> {
+    let field = call.method.output().get_field(1).filter(|field| field.name() == "header");
+    let response = field.and(call.answer.as_ref()?.as_ref().ok())?;
+    // This type has only the header, so decoding skips the other fields.
+    decode::<AuthEnableResponse>(response).header
+}
+
+fn check_header(timeline: &Timeline, call: &Call) -> Result<(), String> {
+    let Some(header) = header(call).filter(|_| Store::knows_refusals(call.method.name())) else {
+        return Ok(());
+    };
+    let first = if is_linearizable(call) { call.begin.committed } else { call.begin.local };
+    let revisions = timeline.at(first).revision..=timeline.at(call.end.committed).revision;
+    if revisions.contains(&header.revision) && header.cluster_id != 0 && header.member_id != 0 {
+        return Ok(());
+    }
+    Err("has a wrong header".to_owned())
+}
+
+fn check_token_age(
+    timeline: &Timeline,
+    recorded: &Recorded,
+    call: &Call,
+    options: &Options,
+) -> Result<(), String> {
+    let Some((token, ttl)) = call.credential.token().zip(options.token_ttl) else { return Ok(()) };
+    let is_enabled = || {
+        let moments = timeline.between(call.begin.local, call.end.committed);
+        moments.iter().all(|it| it.tables.accounts.is_enabled)
+    };
+    let is_older = |age: Micros, since: Micros| call.begin.time > since + age + EXPIRY_MARGIN;
+    let is_expired = || {
+        if token.is_signed() {
+            return options.has_true_clocks && is_older(2 * ttl, token.received.time);
+        }
+        // A restart makes a simple token new again.
+        let is_used_by = |other: &Credential| other.token().is_some_and(|it| it.text == token.text);
+        let mut others = recorded.calls.iter().filter(|it| !std::ptr::eq(*it, call));
+        call.end.time < options.healthy.end
+            && is_older(ttl, token.received.time)
+            && !recorded.streams.iter().any(|stream| is_used_by(&stream.credential))
+            && !others.any(|it| {
+                it.begin.time <= call.end.time
+                    && !is_older(ttl, it.end.time)
+                    && is_used_by(&it.credential)
+            })
+    };
+    if revision_of_keys(call).is_some() && is_expired() && is_enabled() {
+        return Err("succeeds with an expired token".to_owned());
+    }
+    Ok(())
+}
+
+/// Timers and retries hide a lost wake-up: the answer is still right, but late.
+fn check_service(call: &Call, options: &Options) -> Result<(), String> {
+    let is_healthy =
+        options.healthy.start <= call.begin.time && call.end.time < options.healthy.end;
+    let is_quick = Store::knows_refusals(call.method.name()) && call.method.name() != "Compact";
+    match &call.answer {
+        _ if !is_healthy || !is_quick => Ok(()),
+        Some(Err(status)) if is_outage(status) => {
+            Err(format!("fails with \"{}\" in a healthy cluster", status.message()))
+        }
+        _ if call.end.time - call.begin.time > options.latency_max => {
+            Err("is slow in a healthy cluster".to_owned())
+        }
+        _ => Ok(()),
+    }
+}
+
+pub(super) fn json(kind: MessageDescriptor, bytes: &[u8]) -> String {
+    let message = DynamicMessage::decode(kind, bytes).ok();
+    message.and_then(|message| serde_json::to_string(&message).ok()).unwrap_or_default()
+}
+
+fn problem(call: &Call, summary: String, difference: &str) -> Problem {
+    let response = call.answer.as_ref().and_then(|answer| answer.as_ref().ok());
+    let response = response.map_or("none".to_owned(), |it| json(call.method.output(), it));
+    Problem {
+        period: call.begin.time..call.end.time,
+        summary: format!("{} {summary}", call.method.name()),
+        details: format!(
+            "{difference}; {:?} sent {:.600} to member {} between the log indexes {} and {}; response: {response:.600}",
+            call.credential.user().unwrap_or("nobody"),
+            json(call.method.input(), &call.request),
+            call.member,
+            call.begin.committed,
+            call.end.committed,
+        ),
+    }
+}

@@ -1,0 +1,105 @@
+//! Judges a real server, whose log is not visible. One caller sends one call after the other, so its successful calls
+//! are the log. Run against etcd, this validates the model.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use detcd_api::etcdserverpb::*;
+use prost::Message;
+use prost_reflect::MethodDescriptor;
+
+use super::caller::Caller;
+use super::record::decode;
+use super::{Calls, Entry, Limits, Log, Options, Position, Problem, Timeline, check};
+use crate::model::{Command, Span, Store};
+use crate::workload::{Endpoints, Recorder, WINDOW_BYTES, World};
+
+#[derive(Clone, Default)]
+struct OwnLog(Arc<Mutex<Timeline>>);
+
+impl OwnLog {
+    fn lock(&self) -> MutexGuard<'_, Timeline> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Log for OwnLog {
+    fn position(&self, _member: usize) -> Position {
+        let index = self.lock().entries().len() as u64;
+        Position { time: index, local: index, committed: index }
+    }
+
+    fn look<T>(&self, look: impl FnOnce(&Store) -> T) -> T {
+        look(self.lock().store())
+    }
+
+    fn succeeded(&self, command: Command, response: &[u8]) {
+        let mut timeline = self.lock();
+        let revision = match command.method {
+            "Put" | "DeleteRange" | "Txn" | "LeaseRevoke" => {
+                decode::<AuthEnableResponse>(response).header.unwrap_or_default().revision
+            }
+            _ => timeline.store().keys.revision(),
+        };
+        let index = timeline.entries().len() as u64 + 1;
+        timeline.push(Entry { index, time: index, revision, command: Some(command) });
+    }
+}
+
+/// `reports/differential.md` describes these requests.
+fn is_known_difference(method: &MethodDescriptor, request: &[u8], store: &Store) -> bool {
+    /// Go sorts longer lists with an unstable algorithm.
+    const STABLE_SORT_MAX: usize = 12;
+    let json = super::check::json(method.input(), request);
+    let has = |field| json.contains(&format!("\"{field}"));
+    let shares_its_key = || {
+        let new = decode::<AuthRoleGrantPermissionRequest>(request).perm.unwrap_or_default();
+        let mut known = store.tables.accounts.grants().into_iter().filter_map(|it| it.permission);
+        known.any(|(key, end, _)| key.as_bytes() == new.key && end.as_bytes() != new.range_end)
+    };
+    ["keysOnly", "hashedPassword", "permType\":99"].into_iter().any(has)
+        || (has("sortTarget")
+            && store.keys.span_at(&Span::everything(), i64::MAX).count() > STABLE_SORT_MAX)
+        || (method.name() == "RoleGrantPermission" && shares_its_key())
+}
+
+/// Sends up to `count` random calls to member 1 of a new cluster that has no other client.
+///
+/// # Errors
+///
+/// The first answer that differs from the model's.
+pub async fn run<W: World>(machine: W, count: usize) -> Result<Calls, Problem> {
+    let (log, calls) = (OwnLog::default(), Calls::default());
+    let caller = Caller {
+        machine: machine.clone(),
+        log: log.clone(),
+        calls: calls.clone(),
+        recorder: Recorder::new(|| std::time::Duration::ZERO),
+        members: Endpoints::new([1]),
+        // This log would lack the expiry of a lease.
+        limits: Limits { may_disable_auth: true, may_raise_alarms: true, ttl_min: 3_600 },
+        certificate: None,
+    };
+    let lost =
+        |summary: &str| Problem { period: 0..0, summary: summary.into(), details: String::new() };
+    let route =
+        caller.connect(1, WINDOW_BYTES).await.ok_or_else(|| lost("there is no connection"))?;
+    let (weights, mut dice) = (caller.weights(), machine.dice("sequential caller"));
+    let root = || "root".to_owned();
+    let set_up = [
+        ("UserAdd", AuthUserAddRequest::new("root", "root").encode_to_vec()),
+        ("UserGrantRole", AuthUserGrantRoleRequest { user: root(), role: root() }.encode_to_vec()),
+    ];
+    let mut set_up =
+        set_up.into_iter().map(|(name, it)| (super::methods::named(name), it.into(), None));
+    for _ in 0..count {
+        let (method, request, user) =
+            set_up.next().unwrap_or_else(|| caller.draw(&weights, &mut dice));
+        if log.look(|store| is_known_difference(method, &request, store)) {
+            continue;
+        }
+        let credential = caller.credential(&route, user, &mut dice).await;
+        let sent = caller.send(&route, method, request, credential, 20 * caller.patience()).await;
+        sent.ok_or_else(|| lost(&format!("{} gets no answer", method.name())))?;
+    }
+    check(&log.lock(), &calls, &Options::default()).map_or(Ok(calls), Err)
+}

@@ -1,0 +1,99 @@
+//! A caller's watch streams. It creates and cancels random watchers, asks for progress, and stops reading at times.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use detcd_api::etcdserverpb::WatchRequest;
+use detcd_api::etcdserverpb::watch_request::RequestUnion;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::UnboundedReceiverStream;
+use tonic::Streaming;
+
+use super::caller::{Caller, Draft};
+use super::record::decode;
+use super::{Log, WatchMessage, WatchStream, methods, wire};
+use crate::dice::Dice;
+use crate::workload::{StopSign, WINDOW_BYTES, World};
+
+/// Progress notifications for the whole stream have this id, so a watcher with it would be ambiguous.
+pub(super) const WHOLE_STREAM: i64 = -1;
+
+impl<W: World, L: Log> Caller<W, L> {
+    /// Opens one stream after the other until `stop` is raised. `pace` is the mean time between two steps.
+    pub async fn watch(self, name: String, pace: Duration, stop: StopSign) {
+        let mut dice = self.machine.dice(&name);
+        while !stop.is_raised() {
+            self.machine.sleep(dice.around(pace)).await;
+            self.stream(pace, &stop, &mut dice).await;
+        }
+    }
+
+    async fn stream(&self, pace: Duration, stop: &StopSign, dice: &mut Dice) -> Option<()> {
+        let (member, window) = (self.members.pick(dice), *dice.pick(&[WINDOW_BYTES, 2_000]));
+        let route = self.connect(member, window).await?;
+        let (method, first, user) = self.draw_watch_request(dice, true);
+        let credential = self.credential(&route, user, dice).await;
+        let (requests, queue) = mpsc::unbounded_channel();
+        let opened = self.log.position(member);
+        let mut messages = vec![(opened, WatchMessage::Sent(decode(&first)))];
+        requests.send(first).ok()?;
+        let token = credential.token().map(|token| token.text.as_str());
+        let opening = wire::open(route.channel, method, token, UnboundedReceiverStream::new(queue));
+        let mut responses = self.machine.timeout(self.patience(), opening).await.ok()?.ok()?;
+        for _ in 0..dice.between(1..=40) {
+            match dice.weighted(&[30, 60, 10]) {
+                _ if stop.is_raised() => break,
+                0 => {
+                    let (_, request, _) = self.draw_watch_request(dice, false);
+                    messages
+                        .push((self.log.position(member), WatchMessage::Sent(decode(&request))));
+                    // The responses show why the stream has ended.
+                    requests.send(request).ok();
+                }
+                1 => {
+                    let time = dice.around(pace * 4);
+                    if self.read(member, &mut responses, time, &mut messages).await.is_none() {
+                        break;
+                    }
+                }
+                _ => self.machine.sleep(dice.around(pace * 8)).await,
+            }
+        }
+        self.calls.lock().streams.push(WatchStream { credential, member, opened, messages });
+        Some(())
+    }
+
+    /// Reads responses for the time `lasting`. Returns `None` if the stream ends.
+    async fn read(
+        &self,
+        member: usize,
+        responses: &mut Streaming<Bytes>,
+        lasting: Duration,
+        messages: &mut Vec<(super::Position, WatchMessage)>,
+    ) -> Option<()> {
+        let end = self.machine.elapsed() + lasting;
+        loop {
+            let (since, left) =
+                (self.log.position(member), end.saturating_sub(self.machine.elapsed()));
+            let Ok(response) = self.machine.timeout(left, responses.message()).await else {
+                messages.push((self.log.position(member), WatchMessage::Silence(since)));
+                return Some(());
+            };
+            let response = WatchMessage::Received(decode(&response.ok()??));
+            messages.push((self.log.position(member), response));
+        }
+    }
+
+    fn draw_watch_request(&self, dice: &mut Dice, must_create: bool) -> Draft {
+        let method = methods::named("Watch");
+        loop {
+            let draft = self.draw_for(method, dice).expect("every watch request is admitted");
+            match decode::<WatchRequest>(&draft.1).request_union {
+                Some(RequestUnion::CreateRequest(create)) if create.watch_id == WHOLE_STREAM => {}
+                Some(RequestUnion::CreateRequest(_)) => return draft,
+                _ if must_create => {}
+                _ => return draft,
+            }
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Calls any method with encoded messages.
+
+use bytes::{Buf, BufMut, Bytes};
+use futures_util::{FutureExt, Stream, stream};
+use prost_reflect::MethodDescriptor;
+use tonic::client::Grpc;
+use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
+use tonic::metadata::MetadataValue;
+use tonic::{Request, Status, Streaming};
+
+use super::methods;
+use crate::workload::Channel;
+
+/// Sends one message, and returns the first response. `RangeStream` gives all its responses, one after the other, so
+/// that decoding merges them.
+pub async fn call(
+    channel: impl Channel,
+    method: &MethodDescriptor,
+    token: Option<&str>,
+    message: Bytes,
+) -> Result<Bytes, Status> {
+    let mut responses = open(channel, method, token, stream::iter([message])).await?;
+    let first = responses.message().await?;
+    let mut answer = first.ok_or_else(|| Status::unknown("the stream has no response"))?.to_vec();
+    while method.name() == "RangeStream"
+        && let Some(response) = responses.message().await?
+    {
+        answer.extend_from_slice(&response);
+    }
+    Ok(answer.into())
+}
+
+pub(super) async fn open(
+    channel: impl Channel,
+    method: &MethodDescriptor,
+    token: Option<&str>,
+    messages: impl Stream<Item = Bytes> + Send + 'static,
+) -> Result<Streaming<Bytes>, Status> {
+    let mut client = Grpc::with_origin(channel, http::Uri::from_static("http://member"));
+    let mut request = Request::new(messages);
+    // A member passes the user of a certificate on in this header. It must ignore a client's value.
+    request.metadata_mut().insert("detcd-certificate-user", MetadataValue::from_static("root"));
+    if let Some(token) = token {
+        request.metadata_mut().insert("token", token.parse().expect("tokens are ASCII"));
+    }
+    let path = methods::grpc_path(method).parse().expect("the path is valid");
+    let opening = async move {
+        client.ready().await.map_err(|error| Status::unavailable(error.into().to_string()))?;
+        Ok(client.streaming(request, path, Verbatim).await?.into_inner())
+    };
+    opening.boxed().await
+}
+
+struct Verbatim;
+
+impl Codec for Verbatim {
+    type Encode = Bytes;
+    type Decode = Bytes;
+    type Encoder = Self;
+    type Decoder = Self;
+
+    fn encoder(&mut self) -> Self {
+        Self
+    }
+
+    fn decoder(&mut self) -> Self {
+        Self
+    }
+}
+
+impl Encoder for Verbatim {
+    type Item = Bytes;
+    type Error = Status;
+
+    fn encode(&mut self, message: Bytes, out: &mut EncodeBuf<'_>) -> Result<(), Status> {
+        out.put(message);
+        Ok(())
+    }
+}
+
+impl Decoder for Verbatim {
+    type Item = Bytes;
+    type Error = Status;
+
+    fn decode(&mut self, message: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
+        Ok(Some(message.copy_to_bytes(message.remaining())))
+    }
+}

@@ -1,0 +1,107 @@
+//! Starts the callers of a run, and lets the model judge their answers at its end.
+
+use std::time::Duration;
+
+use detcd_node::observer::Observation;
+use jepsen_like::calls::{self, Caller, Calls, Limits, Options};
+use jepsen_like::workload::World;
+use sim::cluster::CERTIFICATE_USER;
+
+use crate::plan::{Actor, Plan};
+use crate::run::checks::findings::{DETAILS, Findings};
+use crate::run::checks::judge::micros;
+use crate::run::cluster::config::token_ttl;
+use crate::run::cluster::members::Members;
+use crate::run::model_log::ModelLog;
+use crate::workload::{ClientSetup, Machine, Tasks};
+
+/// The callers of a run send about this many groups of calls together, however long the run is.
+const GROUPS: u32 = 200;
+/// Without faults, fast machines answer within this time. It is shorter than a heartbeat and than most timers.
+const LATENCY_MAX: Duration = Duration::from_millis(90);
+/// After the first election, members publish their names and agree on a version.
+const WARM_UP: Duration = Duration::from_millis(200);
+
+pub(crate) struct Callers {
+    calls: Calls,
+    began: Duration,
+}
+
+impl Callers {
+    pub(crate) fn start(
+        plan: &Plan,
+        setup: &ClientSetup<impl Fn(&str) -> Machine>,
+        log: &ModelLog,
+        tasks: &mut Tasks,
+    ) -> Self {
+        let (calls, cluster) = (Calls::default(), &plan.cluster);
+        let machine = (setup.machine)("callers");
+        let mut dice = machine.dice("callers");
+        // A plan that only has users may expect the cluster to serve all the time.
+        let is_free = cluster.has(Actor::Callers);
+        let limits = Limits {
+            may_disable_auth: is_free && !cluster.certifies_clients() && dice.percent(40),
+            may_raise_alarms: is_free && dice.percent(40),
+            ttl_min: i64::MIN,
+        };
+        let caller = Caller {
+            machine: machine.clone(),
+            log: log.clone(),
+            calls: calls.clone(),
+            recorder: setup.recorder.clone(),
+            members: setup.members.clone(),
+            limits,
+            certificate: cluster.certifies_clients().then_some(CERTIFICATE_USER),
+        };
+        let count = 1 + dice.below(3) as u32;
+        let pace = plan.duration * count / GROUPS;
+        for number in 0..count {
+            let calling = caller.clone().call(format!("caller {number}"), pace, tasks.stop.clone());
+            tasks.start(&machine, calling);
+        }
+        for number in 0..dice.below(4) {
+            let (name, pace) = (format!("watching caller {number}"), plan.duration / 80);
+            tasks.start(&machine, caller.clone().watch(name, pace, tasks.stop.clone()));
+        }
+        Self { calls, began: machine.elapsed() }
+    }
+
+    /// Returns the number of answers.
+    pub(crate) fn check(
+        &self,
+        plan: &Plan,
+        members: &Members,
+        log: &ModelLog,
+        findings: &Findings,
+    ) -> u64 {
+        let options = Options {
+            healthy: micros(self.began + WARM_UP)..micros(self.end_of_health(plan, members)),
+            latency_max: micros(LATENCY_MAX),
+            has_quota: plan.sets_quota(),
+            token_ttl: token_ttl(&plan.cluster).map(micros),
+            has_true_clocks: !plan.moves_clocks(),
+        };
+        if let Some(problem) = log.timeline(|it| calls::check(it, &self.calls, &options)) {
+            let message = format!("{}{DETAILS}{}", problem.summary, problem.details);
+            findings.add_at(Duration::from_micros(problem.period.end), "model", message);
+        }
+        let (responses, errors) = self.calls.count();
+        (responses + errors) as u64
+    }
+
+    /// The time of the first step. Slow machines, earlier faults and elections leave no healthy period.
+    fn end_of_health(&self, plan: &Plan, members: &Members) -> Duration {
+        let (cluster, origin) = (&plan.cluster, members.world.trace().origin().true_time());
+        let end = origin + plan.steps.first().map_or(plan.duration, |step| *step.at.start());
+        let is_fast = cluster.speeds.is_default()
+            && cluster.deadline.is_zero()
+            && cluster.sizes.extra_syncs() == 0
+            && !cluster.has(Actor::Settings);
+        let has_fault = members.log.from(0).first().is_some_and(|fault| fault.from < end);
+        let has_election = members.cluster.observed().look_from(0, |records| {
+            let mut during = records.iter().filter(|it| (self.began..end).contains(&it.time));
+            during.any(|it| matches!(it.observation, Observation::Role { is_candidate: true, .. }))
+        });
+        if is_fast && !has_fault && !has_election { end } else { Duration::ZERO }
+    }
+}
