@@ -12,6 +12,8 @@ mod limits;
 pub mod methods;
 mod record;
 pub mod sequential;
+#[cfg(test)]
+mod tests;
 mod timeline;
 mod watcher;
 mod wire;

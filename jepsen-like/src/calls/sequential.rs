@@ -49,7 +49,7 @@ impl Log for OwnLog {
 fn is_known_difference(method: &MethodDescriptor, request: &[u8], store: &Store) -> bool {
     /// Go sorts longer lists with an unstable algorithm.
     const STABLE_SORT_MAX: usize = 12;
-    let json = super::check::json(method.input(), request);
+    let json = check::json(method.input(), request);
     let has = |field| json.contains(&format!("\"{field}"));
     let shares_its_key = || {
         let new = decode::<AuthRoleGrantPermissionRequest>(request).perm.unwrap_or_default();

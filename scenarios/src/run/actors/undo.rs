@@ -7,6 +7,7 @@ use detcd_api::etcdserverpb::{PutRequest, RangeRequest};
 use detcd_backup_policy::changes::{Moment, Remedy, Replay, Undo};
 use jepsen_like::calls::Log;
 use jepsen_like::model::{Span, Store};
+use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
 use crate::dice::Dice;
@@ -16,6 +17,9 @@ use crate::run::model_log::ModelLog;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
 const PATIENCE: Duration = Duration::from_secs(10);
+const POLL: Duration = Duration::from_millis(20);
+/// The time in which a fast cluster sends an event.
+const DELIVERY: Duration = Duration::from_millis(200);
 
 /// The value and the lease of each key.
 type Content = BTreeMap<Vec<u8>, (Vec<u8>, i64)>;
@@ -68,6 +72,40 @@ pub(crate) async fn run(site: SimulatedSite, log: ModelLog, mut dice: Dice) -> C
         format!(
             "an undo leaves wrong keys{DETAILS}since revision {revision}: {found:?} instead of {expected:?}"
         )
+    })
+}
+
+/// Kills all members shortly after a write. The job must store the changes that it has received.
+pub(crate) async fn lose_cluster(site: SimulatedSite) -> Checked {
+    let leader = site.members.leader().ok_or(Trouble::Unsuitable)?;
+    let client = site.api(leader).await.map_err(|_| Trouble::Unsuitable)?;
+    let put = async || {
+        let response = client.kv().put(PutRequest::new("last", "")).await;
+        Ok(response
+            .map_err(|_| Trouble::Unsuitable)?
+            .into_inner()
+            .header
+            .unwrap_or_default()
+            .revision)
+    };
+    let is_stored = async |revision| {
+        let waiting = async {
+            while site.catalog().route(Moment::Revision(revision)).is_err() {
+                SimRuntime::sleep(POLL).await;
+            }
+        };
+        SimRuntime::timeout(PATIENCE, waiting).await.is_ok()
+    };
+    let _job = SimRuntime::spawn(site.job());
+    // The first write may be stored by a snapshot, and the second shows that the job watches.
+    for _ in 0..2 {
+        is_stored(put().await?).await.then_some(()).ok_or(Trouble::Unsuitable)?;
+    }
+    let revision = put().await?;
+    SimRuntime::sleep(DELIVERY).await;
+    site.members.all().for_each(|member| site.members.cluster.kill(member));
+    require(is_stored(revision).await, || {
+        "a change that the job has received is lost with the cluster".to_owned()
     })
 }
 

@@ -3,9 +3,6 @@
 /// The rule that findings of `checker` violate. `None` for the history checkers, which state their own rules.
 pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
     Some(match checker {
-        "accounts" => {
-            "Users, roles, tokens and watches follow every acknowledged change of an account."
-        }
         "availability" => "A member that `check serves` selects answers a request in time.",
         "backups" => {
             "Each period gets one backup with all earlier writes, and the newest backups are kept."

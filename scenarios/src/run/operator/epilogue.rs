@@ -44,6 +44,29 @@ impl Epilogue<'_> {
             let undoing = async { undoing.await.expect("an undo does not panic") };
             done.push(self.perform("undo", Actor::Undo.description(), undoing).await);
         }
+        let is_last = !cluster.has(Actor::Takeover) && cluster.mistake.is_none();
+        if let Some(site) = self
+            .site
+            .clone()
+            .filter(|_| is_last && cluster.speeds.is_default() && cluster.has(Actor::Undo))
+        {
+            let losing = async {
+                self.disable_auth().await?;
+                site.client
+                    .host()
+                    .spawn(undo::lose_cluster(site.clone()))
+                    .await
+                    .expect("the job does not panic")
+            };
+            done.push(
+                self.perform(
+                    "stored changes",
+                    "the cluster was lost while changes were stored".to_owned(),
+                    losing,
+                )
+                .await,
+            );
+        }
         if cluster.has(Actor::Takeover) {
             let client = members.client("takeover");
             let takeover = Takeover::new(self.plan, members, self.log, &client, dice("takeover"));

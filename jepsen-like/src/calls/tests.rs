@@ -1,0 +1,201 @@
+//! Tests that the checker rejects wrong answers. `differential model` shows that it accepts those of etcd.
+
+use detcd_api::Error;
+use detcd_api::authpb::Permission;
+use detcd_api::authpb::permission::Type;
+use detcd_api::etcdserverpb::watch_request::RequestUnion;
+use detcd_api::etcdserverpb::*;
+use detcd_api::mvccpb::{Event, KeyValue};
+use prost::Message;
+
+use super::*;
+use crate::model::Requester;
+
+const SECOND: Micros = 1_000_000;
+
+#[derive(Default)]
+struct Cluster(Timeline);
+
+impl Cluster {
+    /// Has the values `1` and `2` of the key `a` at the indexes 1 and 2, which are the revisions 2 and 3.
+    fn with_two_puts() -> Self {
+        let mut cluster = Self::default();
+        cluster.commit("Put", &PutRequest::new("a", "1"));
+        cluster.commit("Put", &PutRequest::new("a", "2"));
+        cluster
+    }
+
+    /// One entry is committed per second.
+    fn commit(&mut self, method: &'static str, request: &impl Message) -> u64 {
+        let command =
+            Command { method, request: request.encode_to_vec().into(), by: Requester::Cluster };
+        let mut store = self.0.store().clone();
+        store.apply(&command);
+        let (index, revision) = (self.0.entries().len() as u64 + 1, store.keys.revision());
+        self.0.push(Entry { index, time: index * SECOND, revision, command: Some(command) });
+        index
+    }
+
+    fn judge(&self, calls: Vec<Call>, streams: Vec<WatchStream>) -> Option<String> {
+        let calls = Calls(Arc::new(Mutex::new(Recorded { calls, streams, tokens: Vec::new() })));
+        check(&self.0, &calls, &Options { has_true_clocks: true, ..Options::default() })
+            .map(|it| it.summary)
+    }
+
+    fn accepts(&self, call: Call) -> bool {
+        self.judge(vec![call], Vec::new()).is_none()
+    }
+}
+
+fn at(index: u64) -> Position {
+    Position { time: index * SECOND, local: 0, committed: index }
+}
+
+fn header(revision: i64) -> Option<ResponseHeader> {
+    Some(ResponseHeader { revision, cluster_id: 1, member_id: 1, raft_term: 1 })
+}
+
+fn call(
+    method: &str,
+    request: &impl Message,
+    indexes: [u64; 2],
+    answer: Result<impl Message, Error>,
+) -> Call {
+    Call {
+        method: methods::named(method),
+        request: request.encode_to_vec().into(),
+        credential: Credential::None,
+        member: 1,
+        begin: at(indexes[0]),
+        end: at(indexes[1]),
+        answer: Some(answer.map(|it| it.encode_to_vec().into()).map_err(Status::from)),
+    }
+}
+
+/// The key `a` with this version.
+fn kv(version: i64) -> KeyValue {
+    let (key, value) = ("a".into(), version.to_string().into());
+    KeyValue { key, value, create_revision: 2, mod_revision: version + 1, version, lease: 0 }
+}
+
+fn read(version: i64, serializable: bool, indexes: [u64; 2]) -> Call {
+    let request = RangeRequest { key: "a".into(), serializable, ..Default::default() };
+    let response = RangeResponse {
+        header: header(version + 1),
+        kvs: vec![kv(version)],
+        count: 1,
+        more: false,
+    };
+    call("Range", &request, indexes, Ok(response))
+}
+
+#[test]
+fn a_read_shows_a_state_between_its_call_and_its_return() {
+    let cluster = Cluster::with_two_puts();
+    for (version, serializable, indexes, is_right) in [
+        (1, false, [1, 2], true),
+        (2, false, [1, 2], true),
+        (1, false, [2, 2], false),
+        (1, true, [2, 2], true),
+        (2, true, [1, 1], false),
+    ] {
+        assert_eq!(
+            cluster.accepts(read(version, serializable, indexes)),
+            is_right,
+            "{version} {indexes:?}"
+        );
+    }
+}
+
+#[test]
+fn an_acknowledged_write_is_in_the_log() {
+    let cluster = Cluster::with_two_puts();
+    let put = |value| {
+        let response = PutResponse { header: header(3), prev_kv: None };
+        call("Put", &PutRequest::new("a", value), [1, 2], Ok(response))
+    };
+    assert!(cluster.accepts(put("2")));
+    assert!(!cluster.accepts(put("lost")));
+}
+
+#[test]
+fn an_error_needs_its_cause_unless_a_fault_explains_it() {
+    let cluster = Cluster::with_two_puts();
+    for (revision, error, is_right) in [
+        (9, Error::FutureRev, true),
+        (2, Error::FutureRev, false),
+        (9, Error::Compacted, false),
+        (2, Error::PermissionDenied, false),
+        (2, Error::NoLeader, true),
+    ] {
+        let request = RangeRequest { key: "a".into(), revision, ..Default::default() };
+        let call = call("Range", &request, [2, 2], Err::<RangeResponse, _>(error));
+        assert_eq!(cluster.accepts(call), is_right, "{revision} {error:?}");
+    }
+}
+
+#[test]
+fn a_permission_counts_until_it_is_revoked() {
+    let mut cluster = Cluster::with_two_puts();
+    for name in ["root", "ann"] {
+        cluster.commit("UserAdd", &AuthUserAddRequest::new(name, "x"));
+        cluster.commit("RoleAdd", &AuthRoleAddRequest { name: name.into() });
+        cluster.commit(
+            "UserGrantRole",
+            &AuthUserGrantRoleRequest { user: name.into(), role: name.into() },
+        );
+    }
+    let perm =
+        Some(Permission { perm_type: Type::Read.into(), key: "a".into(), ..Default::default() });
+    cluster.commit(
+        "RoleGrantPermission",
+        &AuthRoleGrantPermissionRequest { name: "ann".into(), perm },
+    );
+    let permitted = cluster.commit("AuthEnable", &AuthEnableRequest {});
+    let by = |credential, index| {
+        let position = Position { local: index, ..at(index) };
+        Call { credential, begin: position, ..read(2, false, [index; 2]) }
+    };
+    assert!(cluster.accepts(by(Credential::Certificate("ann"), permitted)));
+    assert!(!cluster.accepts(by(Credential::None, permitted)));
+    let revoked = cluster.commit("RoleDelete", &AuthRoleDeleteRequest { role: "ann".into() });
+    assert!(!cluster.accepts(by(Credential::Certificate("ann"), revoked)));
+    let unexplained =
+        cluster.judge(vec![by(Credential::Certificate("ann"), permitted)], Vec::new());
+    assert_eq!(unexplained.unwrap(), "RoleDelete takes effect, but no call explains it");
+}
+
+#[test]
+fn a_lease_with_a_reused_id_lives_for_its_ttl() {
+    let mut cluster = Cluster::default();
+    for (ttl, is_right) in [(1, true), (2, false)] {
+        cluster.commit("LeaseGrant", &LeaseGrantRequest { id: 7, ttl });
+        cluster.commit("LeaseRevoke", &LeaseRevokeRequest { id: 7 });
+        assert_eq!(cluster.judge(Vec::new(), Vec::new()).is_none(), is_right, "{ttl}");
+    }
+}
+
+#[test]
+fn a_watcher_gets_each_event_once_and_in_order() {
+    let cluster = Cluster::with_two_puts();
+    for (versions, is_right) in
+        [(&[1, 2][..], true), (&[1], true), (&[2], false), (&[1, 1], false), (&[2, 1], false)]
+    {
+        let create =
+            WatchCreateRequest { key: "a".into(), start_revision: 1, ..Default::default() };
+        let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+        let response = WatchResponse { header: header(3), ..Default::default() };
+        let event = |version: &i64| {
+            let events = vec![Event { kv: Some(kv(*version)), ..Default::default() }];
+            WatchResponse { events, ..response.clone() }
+        };
+        let created = WatchResponse { created: true, ..response.clone() };
+        let received =
+            [created].into_iter().chain(versions.iter().map(event)).map(WatchMessage::Received);
+        let messages = [WatchMessage::Sent(request)].into_iter().chain(received);
+        let messages = messages.map(|message| (at(2), message)).collect();
+        let stream =
+            WatchStream { credential: Credential::None, member: 1, opened: at(2), messages };
+        assert_eq!(cluster.judge(Vec::new(), vec![stream]).is_none(), is_right, "{versions:?}");
+    }
+}
