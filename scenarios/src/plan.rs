@@ -204,7 +204,7 @@ impl Plan {
 
     pub(crate) fn may_lack_space(&self) -> bool {
         let fills = self.steps.iter().any(|step| matches!(step.action, Action::Fill(_)));
-        (self.cluster.quota > 0 && fills) || self.cluster.has(Actor::Callers)
+        self.cluster.quota > 0 && fills
     }
 
     /// Whether a setting or a step replaces the default quota, which no run reaches.

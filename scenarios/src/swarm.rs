@@ -70,9 +70,9 @@ pub fn plan(seed: u64) -> Plan {
         1 => short_plan(seed),
         _ => long_plan(seed),
     };
-    // The epilogue expects a member with unusable files to stop.
+    // The checks after a mistake expect a member with unusable files to stop.
     plan.cluster.self_repair |=
-        !plan.cluster.has_epilogue() && Dice::new(source(&streams, "self-repair")).percent(50);
+        plan.cluster.mistake.is_none() && Dice::new(source(&streams, "self-repair")).percent(50);
     plan
 }
 

@@ -63,7 +63,7 @@ type Problem = (&'static str, String);
 /// What the audit logs are compared with.
 struct Truth<'a> {
     committed: &'a Committed<'a>,
-    /// The names of the users other than root, by their operations. Empty if the history names no users.
+    /// The names of the users other than root, by their operations.
     users: BTreeMap<OpId, String>,
 }
 
@@ -184,6 +184,6 @@ impl Truth<'_> {
             Request::Range(_) | Request::Compact(_) | Request::Lease(_) => false,
         };
         let user = line.user.as_ref().filter(|name| **name != Login::root().name());
-        is_same_request && (self.users.is_empty() || user == self.users.get(&writer.op))
+        is_same_request && user == self.users.get(&writer.op)
     }
 }

@@ -1,9 +1,8 @@
 //! The reference model computes the answers of a correct store. It follows only the rules of the
 //! API and shares no code with the store.
 //!
-//! A [`Store`] has all state, and a [`State`] only the keys. It keeps every change, so any past revision can be read and changes can be undone. The
-//! memory for a state grows with the number of changes, because a compaction forbids reads but
-//! removes nothing.
+//! A [`Store`] has all state. Its [`State`] has the keys with every change, so any past revision can be read and
+//! changes can be undone. A compaction forbids reads but removes nothing, so memory grows with the changes.
 
 mod difference;
 mod lease;

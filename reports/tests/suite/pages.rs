@@ -451,7 +451,7 @@ fn a_text_page_shows_independent_findings() {
     }
 }
 
-/// The HTML page and the text page of a failed run with this diagnostics.
+/// The HTML page and the text page of a failed run with these diagnostics.
 fn pages_with(diagnostics: Diagnostics) -> (String, String) {
     let mut campaign = campaign();
     campaign.scenarios[0].runs[1].story = Some(diagnostics);

@@ -1,6 +1,7 @@
 //! Puts the switches into the source, compiles it, and finds the mutants that do not compile.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::ops::Range;
 use std::path::Path;
 use std::process::Command;
@@ -159,7 +160,10 @@ impl Compiled {
             }
         }
         match &self.failure {
-            Some(failure) if culprits.is_empty() => Err(MutantError::Build(failure.clone())),
+            Some(failure) if culprits.is_empty() => {
+                let source = io::Error::other(format!("no mutant explains its errors:\n{failure}"));
+                Err(MutantError::Program { program: "cargo build".to_owned(), source })
+            }
             _ => Ok(culprits),
         }
     }

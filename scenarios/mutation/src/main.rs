@@ -33,9 +33,10 @@ fn main() -> ExitCode {
     let Arguments { command, mechanical } = Arguments::parse();
     let code = match command {
         None => mechanical.run().map(|()| 0),
-        Some(Command::Patches { report_dir, patches }) => {
-            patches.run(&report_dir, |_| None).map(|verdict| verdict.exit_code())
-        }
+        Some(Command::Patches { report_dir, patches }) => patches
+            .run(&report_dir, |_| None)
+            .map(|verdict| verdict.exit_code())
+            .map_err(Into::into),
     };
     ExitCode::from(code.inspect_err(|error| eprintln!("error: {error}")).unwrap_or(1))
 }

@@ -139,7 +139,7 @@ impl Workshop {
         let Finished { code, cpu, output } = finish(&mut command, &log, cpu)?;
         let cpu_share = cpu.div_duration_f64(start.elapsed()).min(1.0);
         if code == Some(INVALID_INPUT) {
-            return Err(MutantError::Scenario(output.trim().replace('\n', "; ")));
+            return Err(MutantError::Records(output.trim().replace('\n', "; ")));
         }
         let unreadable =
             |why: String| MutantError::Records(format!("{why}; see {}", log.display()));

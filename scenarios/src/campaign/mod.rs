@@ -33,8 +33,9 @@ pub(crate) use self::single_run::{probe_branch, probe_history};
 use self::tasks::LongestRun;
 pub use self::tasks::{Batch, Until};
 pub use self::watchdog::Patience;
-// The names of earlier releases.
 pub(crate) use self::watchdog::Watchdog;
+
+// The names of earlier releases.
 pub use {DiagnosticsQuota as StoryQuota, Planner as Subject};
 
 /// The maximum number of inconclusive runs per thousand.
@@ -110,12 +111,17 @@ pub fn run(settings: &Settings, listener: &mut impl Listener) -> Campaign {
             let planner = &batch.subject;
             let failed = &failed[task.batch];
             let is_kept = failed.load(Ordering::Relaxed) < HISTORIES_MAX;
-            let name = || format!("{} --seed {}", planner.name(), task.seed);
-            let _leash = watchdog.as_ref().map(|watchdog| watchdog.begin(name()));
             let details = if is_kept { &settings.details } else { &no_histories };
             let attempts = if batch.samples_a_script() { SCRIPT_ATTEMPTS } else { 1 };
-            let mut run = run_until_conclusive(planner, task.seed, attempts, details);
+            let leash = |seed| {
+                watchdog.as_ref().map(|it| it.begin(format!("{} --seed {seed}", planner.name())))
+            };
+            let mut run = until_conclusive(task.seed, attempts, &|seed| {
+                let _leash = leash(seed);
+                run_one(planner, seed, details)
+            });
             if settings.reruns && (number + 1).is_multiple_of(determinism::EVERY) {
+                let _leash = leash(run.seed);
                 determinism::confirm(planner, &mut run);
             }
             failed.fetch_add(u64::from(run.verdict != Verdict::Pass), Ordering::Relaxed);
@@ -157,12 +163,12 @@ pub fn run(settings: &Settings, listener: &mut impl Listener) -> Campaign {
 }
 
 /// Tries the following seeds while the run is inconclusive.
-fn run_until_conclusive(planner: &Planner, seed: u64, attempts: u64, details: &Details) -> Run {
-    let run = run_one(planner, seed, details);
+fn until_conclusive(seed: u64, attempts: u64, run_seed: &dyn Fn(u64) -> Run) -> Run {
+    let run = run_seed(seed);
     if run.verdict != Verdict::Inconclusive || attempts <= 1 {
         return run;
     }
-    let mut next = run_until_conclusive(planner, seed.wrapping_add(1), attempts - 1, details);
+    let mut next = until_conclusive(seed.wrapping_add(1), attempts - 1, run_seed);
     *next
         .reached
         .entry("a script was inconclusive, and got another seed".to_owned())
@@ -293,6 +299,22 @@ mod tests {
         let mut all = campaign(&[(Verdict::Pass, 200)], Vec::new());
         all.scenarios.extend(campaign(&[(Verdict::Inconclusive, 1)], Vec::new()).scenarios);
         assert_eq!(verdict(&all), Verdict::Inconclusive);
+    }
+
+    #[test]
+    fn only_an_inconclusive_seed_is_replaced() {
+        use Verdict::{Inconclusive, Pass, Violation};
+        for (verdicts, last) in [
+            ([Inconclusive, Violation, Pass], 1),
+            ([Inconclusive; 3], 2),
+            ([Violation, Pass, Pass], 0),
+        ] {
+            let run = |seed: u64| Run {
+                seed,
+                ..campaign(&[(verdicts[seed as usize], 1)], Vec::new()).scenarios[0].runs[0].clone()
+            };
+            assert_eq!(until_conclusive(0, 3, &run).seed, last);
+        }
     }
 
     #[test]

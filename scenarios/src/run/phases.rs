@@ -480,6 +480,7 @@ impl Run {
             healed: Vec::new(),
             asked_from: Duration::ZERO,
             may_lack_space: self.plan.may_lack_space(),
+            has_callers: self.plan.cluster.has(Actor::Callers),
             may_be_corrupt: self.plan.raises_corrupt(),
             limit: self.recovery_limit(),
         }

@@ -7,6 +7,7 @@ mod sample;
 mod search;
 mod sites;
 
+use std::error::Error;
 use std::io::{self, Write};
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use self::mutant::Half;
 pub(crate) use self::mutant::Mutant;
 use self::report::Results;
 use self::search::Survey;
-use crate::error::{MutantError, Result};
+use crate::error::Result;
 use crate::tree::Files;
 use crate::workshop::{Options, Workshop};
 
@@ -70,7 +71,7 @@ pub(crate) fn sample(files: &Files) -> Result<Vec<Mutant>> {
 }
 
 impl MechanicalCommand {
-    pub fn run(&self) -> Result<()> {
+    pub fn run(&self) -> Result<(), Box<dyn Error>> {
         let mut workshop = Workshop::with(&self.options, "mutation")?;
         let all = sample::list(&workshop.files, self.draw_from)?;
         let drawn = sample::draw(&all, self.sample, self.count.into(), &self.without);
@@ -84,15 +85,21 @@ impl MechanicalCommand {
         let (summary, path) = results.write_report(&drawn)?;
         drop(writeln!(io::stdout(), "{summary}\nreport in {}", path.display()));
         let (found, least) = (results.lowest_percent(&drawn).unwrap_or(0), self.least.into());
-        if found < least { Err(MutantError::TooFew { found, least }) } else { Ok(()) }
+        if found < least {
+            return Err(format!(
+                "the swarm found {found}% of the harmful mutants; --least asks for {least}%"
+            )
+            .into());
+        }
+        Ok(())
     }
 
-    fn search(&self, workshop: &Workshop, results: &mut Results) -> Result<()> {
+    fn search(&self, workshop: &Workshop, results: &mut Results) -> Result<(), Box<dyn Error>> {
         let (misfits, mut mutants) =
             (workshop.build()?, workshop.sample.clone().unwrap_or_default());
         mutants.retain(|mutant| !misfits.contains_key(&mutant.id));
         if let Some(id) = self.ids.iter().find(|id| !mutants.iter().any(|it| it.name() == **id)) {
-            return Err(MutantError::BrokenMutant(id.clone()));
+            return Err(format!("the mutant `{id}` does not compile").into());
         }
         if !self.resume && self.ids.is_empty() && self.half.is_none() {
             results.clear();
@@ -109,6 +116,7 @@ impl MechanicalCommand {
         workshop.in_parallel(&mutants, search, |mutant, fate| {
             eprintln!("{} {}: {}: {fate}", mutant.name(), mutant.place(), mutant.change);
             results.add(mutant, fate)
-        })
+        })?;
+        Ok(())
     }
 }

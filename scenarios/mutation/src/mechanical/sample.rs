@@ -59,16 +59,23 @@ pub(crate) fn with_ids(
     all: &[Mutant],
     sample: Vec<Mutant>,
     ids: &[String],
-) -> Result<Vec<Mutant>, Error> {
+) -> Result<Vec<Mutant>, String> {
     let find = |among: &[Mutant], id: &str| among.iter().find(|it| it.name() == id).cloned();
     if ids.iter().all(|id| find(&sample, id).is_some()) {
         return Ok(sample);
     }
     let mut named = Vec::<Mutant>::new();
     for id in ids.iter().collect::<BTreeSet<_>>() {
-        let mutant = find(all, id).ok_or_else(|| Error::UnknownId(id.clone()))?;
+        let mutant = find(all, id).ok_or_else(|| {
+            format!(
+                "there is no mutant `{id}`, or `--draw-from` excludes it; the report lists the ids"
+            )
+        })?;
         if let Some(other) = named.iter().find(|other| other.overlaps(&mutant)) {
-            return Err(Error::Overlap(other.name(), mutant.name()));
+            let both = format!("`{}` and `{}`", other.name(), mutant.name());
+            return Err(format!(
+                "the mutants {both} change the same code; search for them one by one"
+            ));
         }
         named.push(mutant);
     }
@@ -101,8 +108,8 @@ mod tests {
         let select = |ids: &[String]| with_ids(&all, all[..1].to_vec(), ids);
         assert_eq!(select(&[]).unwrap(), all[..1]);
         assert_eq!(select(&[names[1].clone(), names[1].clone()]).unwrap(), all[1..2]);
-        assert!(matches!(select(&["0".to_owned()]), Err(Error::UnknownId(_))));
-        assert!(matches!(select(&names), Err(Error::Overlap(..))));
+        assert!(select(&["0".to_owned()]).is_err_and(|it| it.contains("there is no mutant")));
+        assert!(select(&names).is_err_and(|it| it.contains("change the same code")));
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Runs a mechanical mutant with a varied choice of the swarm seeds that reach it.
 
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::choice::{self, Profile};
-use crate::error::{MutantError, Result};
+use crate::error::Result;
 use crate::simulator::{self, Batch, PATIENCE, Passed, SWARM, has_failed};
 use crate::workshop::Workshop;
 
@@ -60,7 +61,7 @@ pub(super) struct Survey {
 }
 
 impl Survey {
-    pub(super) fn run(workshop: &Workshop, count: u64) -> Result<Self> {
+    pub(super) fn run(workshop: &Workshop, count: u64) -> Result<Self, Box<dyn Error>> {
         eprintln!("running {count} seeds without a mutant");
         let ranges: Vec<_> = simulator::batches(0..count).collect();
         let (passed, mut batches, mut failed) = (Passed::default(), Vec::new(), Vec::new());
@@ -71,7 +72,8 @@ impl Survey {
             Ok(())
         })?;
         if failed.len() > (count as usize - failed.len()) / RUNS_PER_FAILURE {
-            return Err(MutantError::TreeFails(failed[0]));
+            let replay = format!("cargo sim -- run swarm --seed {}", failed[0]);
+            return Err(format!("a seed fails without a mutant; fix that first: {replay}").into());
         }
         batches.sort_by_key(|batch| batch.runs.keys().next().copied());
         let profiles = choice::profiles(batches.iter().flat_map(|batch| batch.runs.values()));

@@ -34,7 +34,7 @@ pub struct PatchesCommand {
     /// The first seed, or a string to hash into one, such as a commit ID [default: 0].
     #[arg(long, value_name = "REV")]
     base_seed: Option<String>,
-    /// Skip mutants with a result in the report folder for the same seeds, campaigns and limit.
+    /// Skip mutants with a result in the report folder for the same seeds and campaigns.
     #[arg(long, conflicts_with = "check")]
     resume: bool,
     /// Search with the swarm, even if a patch names a script or tests.
@@ -91,7 +91,7 @@ impl PatchesCommand {
         let trial = Trial { first, seeds: self.seeds, campaigns: self.campaigns };
         let (all, passed, mut rows) = (chosen.len(), Passed::default(), Vec::new());
         chosen.retain(|mutant| {
-            let known = board.known(mutant, &trial).filter(|row| row.cpu_max == self.cpu);
+            let known = board.known(mutant, &trial);
             known.inspect(|_| eprintln!("{}: is on the scoreboard already", mutant.name));
             rows.extend(known.cloned());
             known.is_none()
@@ -106,7 +106,7 @@ impl PatchesCommand {
         };
         workshop.in_parallel(&chosen, search, |mutant, (fate, effort)| {
             let mut row = Row::new(mutant, &trial, commit.clone(), &fate);
-            (row.cpu_us, row.cpu_max) = (effort.cpu.as_micros() as u64, self.cpu);
+            row.is_tried &= self.cpu.is_none() || row.trouble.is_none();
             let (name, scenario) = (&mutant.name, &mutant.scenario);
             say(&format!("{name:<44} {scenario:<22} {}", ending(mutant, fate, &effort)));
             rows.push(row.clone());

@@ -24,16 +24,12 @@ pub struct Row {
     pub commit: Option<String>,
     /// `None` if every campaign found the mutant.
     pub trouble: Option<String>,
-    /// False if the patch did not apply or compile, or if the tree failed without it.
+    /// False if the patch did not apply or compile, the tree failed without it, or a CPU limit ended the search.
     pub is_tried: bool,
     pub found_by: Vec<String>,
     pub seeds: Vec<u64>,
     pub simulated_us: u64,
     pub wall_us: u64,
-    pub found_seeds: Vec<u64>,
-    pub cpu_us: u64,
-    /// The limit of each campaign, in CPU seconds.
-    pub cpu_max: Option<u64>,
 }
 
 impl Row {
@@ -60,8 +56,6 @@ impl Row {
             seeds: kills.iter().map(|kill| kill.seeds).collect(),
             simulated_us: kills.iter().map(|kill| kill.simulated_us).sum(),
             wall_us: kills.iter().map(|kill| kill.wall_us).sum(),
-            found_seeds: kills.iter().map(|kill| kill.seed).collect(),
-            ..Self::default()
         }
     }
 
@@ -81,13 +75,11 @@ impl Row {
         // An unescaped `|` would start a new column.
         let stands_for = self.stands_for.replace('|', "\\|");
         format!(
-            "| `{}` | {stands_for} | {found_by} | {} | {seeds} | {} | {} | {:.1} | {} |",
+            "| `{}` | {stands_for} | {found_by} | {} | {seeds} | {} | {} |",
             self.mutant,
             self.scenario,
             self.simulated_us / 1_000_000,
             self.wall_us.div_ceil(1_000_000),
-            self.cpu_us as f64 / 1e6,
-            self.median().and(self.found_seeds.first()).map_or("-".to_owned(), u64::to_string)
         )
     }
 }
@@ -156,8 +148,8 @@ impl Scoreboard {
             let (good, all) = (rows.values().filter(|it| it.trouble.is_none()).count(), rows.len());
             text += &format!("{good} of {all} are found, the median is {middle} seeds.\n\n");
         }
-        text += "| Mutant | Stands for | Found by | Scenario | Seeds | Simulated s | Wall s | CPU s | Seed |\n";
-        text += "|---|---|---|---|---:|---:|---:|---:|---:|\n";
+        text += "| Mutant | Stands for | Found by | Scenario | Seeds | Simulated s | Wall s |\n";
+        text += "|---|---|---|---|---:|---:|---:|\n";
         text.extend(rows.values().map(|row| row.cells() + "\n"));
         text
     }

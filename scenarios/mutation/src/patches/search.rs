@@ -99,10 +99,10 @@ impl Workshop {
         for campaign in 0..trial.campaigns {
             let first = trial.first.saturating_add(campaign * CAMPAIGN_SEEDS);
             match self.campaign(mutant, &Trial { first, ..*trial }, passed, effort) {
-                Ok(Some(kill)) => kills.push(kill),
-                Ok(None) => return Ok(Fate::Survived(kills)),
-                Err(MutantError::TreeFails(seed)) => return Ok(Fate::TreeFails(seed)),
-                Err(MutantError::Scenario(why)) => return Ok(Fate::DoesNotApply(why)),
+                Ok(Fate::Killed(kill)) => kills.extend(kill),
+                Ok(Fate::Survived(_)) => return Ok(Fate::Survived(kills)),
+                Ok(fate) => return Ok(fate),
+                Err(MutantError::Records(why)) => return Ok(Fate::DoesNotApply(why)),
                 Err(error) => return Err(error),
             }
         }
@@ -115,7 +115,7 @@ impl Workshop {
         trial: &Trial,
         passed: &Passed,
         effort: &mut Effort,
-    ) -> Result<Option<Kill>> {
+    ) -> Result<Fate> {
         let end = effort.cpu_max.map_or(Duration::MAX, |it| effort.cpu + Duration::from_secs(it));
         let (mut kill, mut failed) = (Kill::default(), 0);
         (effort.seeds, effort.reaching) = (0, 0);
@@ -142,7 +142,7 @@ impl Workshop {
                 let Some(plain) = survey.passed(seed) else {
                     failed += 1;
                     if failed * SEEDS_PER_FAILURE > effort.seeds.max(trial.seeds.min(BATCH)) {
-                        return Err(MutantError::TreeFails(seed));
+                        return Ok(Fate::TreeFails(seed));
                     }
                     continue;
                 };
@@ -150,7 +150,7 @@ impl Workshop {
                 let (batch, run) = match mutated.runs.get(&seed) {
                     Some(run) => (&mutated, run),
                     None if mutated.is_stuck && reaching.contains(&seed) => {
-                        return Ok(Some(Kill { checker: STUCK.to_owned(), ..kill }));
+                        return Ok(Fate::Killed(vec![Kill { checker: STUCK.to_owned(), ..kill }]));
                     }
                     None => (&*survey, plain),
                 };
@@ -158,11 +158,11 @@ impl Workshop {
                 kill.simulated_us += run.simulated_us;
                 kill.wall_us += run.wall_us;
                 if let Some(checker) = finder(run) {
-                    return Ok(Some(Kill { checker, ..kill }));
+                    return Ok(Fate::Killed(vec![Kill { checker, ..kill }]));
                 }
             }
         }
-        Ok(None)
+        Ok(Fate::Survived(Vec::new()))
     }
 
     /// Runs the tests that `words` name: a package, then filters. A test must fail only while the switch is on.

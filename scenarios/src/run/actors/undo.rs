@@ -99,7 +99,9 @@ pub(crate) async fn lose_cluster(site: SimulatedSite) -> Checked {
     let _job = SimRuntime::spawn(site.job());
     // The first write may be stored by a snapshot, and the second shows that the job watches.
     for _ in 0..2 {
-        is_stored(put().await?).await.then_some(()).ok_or(Trouble::Unsuitable)?;
+        require(is_stored(put().await?).await, || {
+            "the job does not store a change of a healed cluster".to_owned()
+        })?;
     }
     let revision = put().await?;
     SimRuntime::sleep(DELIVERY).await;

@@ -69,6 +69,8 @@ pub(crate) async fn record(
                 format!("an audit log names the wrong user{DETAILS}member {member}: {line}"),
             );
         }
+        log.text =
+            log.text.lines().map(|line| as_root(line).unwrap_or(line.to_owned()) + "\n").collect();
         let record = MaintenanceRecord::Audit(log);
         recorder.upkeep(MaintenanceLine { time, called: time, member: member as u64, record });
     }
@@ -83,6 +85,13 @@ fn line_with_wrong_user(text: &str, timeline: &Timeline) -> Option<String> {
         Some(line["user"].as_str() != entry.command.as_ref()?.by.name())
     };
     text.lines().find(|line| is_wrong(line) == Some(true)).map(String::from)
+}
+
+/// The history does not know the callers' users, and counts their calls as those of root.
+fn as_root(line: &str) -> Option<String> {
+    let mut line: serde_json::Value = serde_json::from_str(line).ok()?;
+    *line.get_mut("user").filter(|user| user.is_string())? = "root".into();
+    Some(line.to_string())
 }
 
 fn note_jumps<'a>(log: &mut AuditLog, records: impl Iterator<Item = &'a Record>) {

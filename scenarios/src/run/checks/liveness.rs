@@ -50,6 +50,8 @@ pub(crate) struct Liveness {
     pub(crate) may_lack_space: bool,
     /// Whether the plan may have left a CORRUPT alarm active.
     pub(crate) may_be_corrupt: bool,
+    /// Callers may leave a NOSPACE alarm behind.
+    pub(crate) has_callers: bool,
 }
 
 impl Liveness {
@@ -161,7 +163,9 @@ impl Liveness {
                 Some(Response::Range(_)) => return Some(()),
                 Some(_) => is_written = true,
                 None => {
-                    if (self.may_lack_space || self.may_be_corrupt) && !is_written {
+                    if (self.may_lack_space || self.may_be_corrupt || self.has_callers)
+                        && !is_written
+                    {
                         self.clear_alarms(member).await;
                     }
                     SimRuntime::sleep(POLL).await;

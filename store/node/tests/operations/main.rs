@@ -7,6 +7,7 @@ mod damaged_blocks;
 mod files;
 mod forced_clusters;
 mod founding;
+mod logins;
 mod membership;
 mod membership_model;
 mod operator;
