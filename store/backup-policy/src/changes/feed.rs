@@ -129,10 +129,32 @@ pub(super) async fn confirms<R: Runtime>(
         // An unrelated cluster lacks the deleted key too, but did not have it before.
         match read(revision - 1).await {
             Err(status) if Error::from_status(&status) == Some(Error::Compacted) => {}
-            before => agrees = !before?.kvs.is_empty(),
+            before => {
+                agrees = !before?.kvs.is_empty()
+                    || has_event::<R>(member, revision, &witness.key, patience).await?;
+            }
         }
     }
     Ok(agrees)
+}
+
+/// No read shows a key that one transaction has created and deleted.
+async fn has_event<R: Runtime>(
+    member: &dyn Connection,
+    revision: i64,
+    key: &[u8],
+    patience: Duration,
+) -> Result<bool, Status> {
+    let mut responses = within::<R, _>(patience, member.watch_all(revision)).await?;
+    loop {
+        let response = within::<R, _>(patience, responses.message()).await?;
+        let response = response.filter(|it| !it.canceled);
+        let events = response.ok_or_else(|| Status::unavailable("the watch has ended"))?.events;
+        if !events.is_empty() {
+            let mut changes = events.into_iter().filter_map(|event| event.kv);
+            return Ok(changes.any(|kv| kv.mod_revision == revision && kv.key == key));
+        }
+    }
 }
 
 fn memory(event: &KeyValue) -> usize {
