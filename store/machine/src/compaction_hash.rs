@@ -87,7 +87,8 @@ impl Machine {
     /// means the current revision. The hash at a negative revision covers no rows.
     pub fn hash_source(&self, revision: i64) -> Result<HashSource, Rejection> {
         let of_compaction = self.hashes.0.iter().find(|(span, _)| span.revision == revision);
-        match of_compaction {
+        // Revision 0 means the current one, even after a compaction of revision 0.
+        match of_compaction.filter(|_| revision != 0) {
             Some((span, Some(hash))) => {
                 return Ok(HashSource::Known(SpanHash { span: *span, hash: *hash }));
             }

@@ -33,3 +33,11 @@ async fn the_hash_of_a_fixed_state_is_that_of_earlier_releases() {
     }
     assert_eq!(member.state.hash_whole().await.unwrap(), (8, 316_601_739));
 }
+
+#[tokio::test]
+async fn revision_0_is_the_current_one_even_after_its_compaction() {
+    let member = Member::new().await;
+    member.apply(Command::Compact(Compact { revision: 0 })).await;
+    member.put("a").await;
+    assert_eq!(member.state.hash_at(0).await.unwrap().hash.span.revision, 2);
+}
