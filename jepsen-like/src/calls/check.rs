@@ -220,10 +220,11 @@ impl<'a> Open<'a> {
         let (method, accounts) = (self.command.method, store.tables.accounts.clone());
         self.was_disabled |= !accounts.is_enabled;
         self.was_valid |= is_valid(&self.call.credential, &accounts, timeline);
-        if self.answer.is_ok() && self.was_valid && CHECKED_EARLY.contains(&method) {
+        let is_known = self.was_valid || !accounts.is_enabled;
+        if self.answer.is_ok() && is_known && CHECKED_EARLY.contains(&method) {
             let refusals = store.predict(&self.command).0.err().unwrap_or_default();
             if refusals.iter().all(|it| [Error::NoSpace, Error::LeaseExist].contains(it)) {
-                self.command.by = Requester::Cluster;
+                (self.command.by, self.was_valid) = (Requester::Cluster, true);
             }
         }
         let has_revision =
@@ -232,7 +233,10 @@ impl<'a> Open<'a> {
             return false;
         }
         // A member ignores credentials while authentication is disabled.
-        let anonymous = Command { by: Requester::Anonymous, ..self.command.clone() };
+        let lacks_user = self.answer.err().and_then(Error::from_status) == Some(Error::UserEmpty);
+        let was_admitted = self.was_disabled && method == "LeaseRevoke" && !lacks_user;
+        let by = if was_admitted { Requester::admitted() } else { Requester::Anonymous };
+        let anonymous = Command { by, ..self.command.clone() };
         // A member may also refuse a malformed request before it looks at the token.
         let needs_no_user = ["Authenticate", "AuthStatus", "Check", "List"].contains(&method)
             || (self.answer.is_err() && !self.was_valid);
@@ -385,7 +389,9 @@ fn check_token_age(
 fn check_service(call: &Call, options: &Options) -> Result<(), String> {
     let is_healthy =
         options.healthy.start <= call.begin.time && call.end.time < options.healthy.end;
-    let is_quick = Store::knows_refusals(call.method.name()) && call.method.name() != "Compact";
+    // A renewal polls while the lease begins or ends.
+    let may_wait = ["Compact", "LeaseKeepAlive"].contains(&call.method.name());
+    let is_quick = Store::knows_refusals(call.method.name()) && !may_wait;
     match &call.answer {
         _ if !is_healthy || !is_quick => Ok(()),
         Some(Err(status)) if is_outage(status) => {

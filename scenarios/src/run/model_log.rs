@@ -90,7 +90,10 @@ pub(super) fn decode(entry: &[u8], passwords: Passwords) -> Option<Command> {
             by = Requester::Cluster;
             ("LeaseGrant", LeaseGrantRequest { id, ttl }.encode_to_vec())
         }
-        LeaseRevoke(id) => ("LeaseRevoke", LeaseRevokeRequest { id }.encode_to_vec()),
+        LeaseRevoke(id) => {
+            by = if by == Requester::Anonymous { Requester::admitted() } else { by };
+            ("LeaseRevoke", LeaseRevokeRequest { id }.encode_to_vec())
+        }
         Auth(auth) => decode_auth(auth.command?, passwords)?,
         MemberAttributes(_) | LeaseCheckpoint(_) | Cluster(_) => return None,
     };

@@ -70,7 +70,7 @@ pub(super) fn plan(streams: &Streams) -> Plan {
     };
     let focus = FOCUSES[dice.weighted(&FOCUSES.map(|(_, weight)| weight))].0;
     let mut draft = Draft {
-        streams: streams.clone(),
+        streams: *streams,
         dice,
         cluster,
         workload,

@@ -82,7 +82,9 @@ impl Store {
     pub(super) fn needs_keys_of(&self, by: &Requester, access: Type, id: i64) -> Option<Error> {
         let accounts = &self.tables.accounts;
         // Root passes even with outdated credentials.
-        accounts.needs_root(by)?;
+        if *by != Requester::admitted() {
+            accounts.needs_root(by)?;
+        }
         self.keys_of(id).iter().find_map(|key| accounts.needs(by, access, key, &Blob::default()))
     }
 

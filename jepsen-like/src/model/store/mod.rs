@@ -55,9 +55,14 @@ impl Requester {
         Self::User { name: name.to_owned(), auth_revision: u64::MAX }
     }
 
+    /// An anonymous client that a member has admitted before authentication was enabled. It has no permission.
+    pub fn admitted() -> Self {
+        Self::user("")
+    }
+
     pub fn name(&self) -> Option<&str> {
         match self {
-            Self::User { name, .. } => Some(name),
+            Self::User { name, .. } => Some(name.as_str()).filter(|name| !name.is_empty()),
             Self::Anonymous | Self::Cluster => None,
         }
     }

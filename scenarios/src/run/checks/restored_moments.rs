@@ -77,9 +77,9 @@ fn read(snapshot: &[u8]) -> Result<(BTreeMap<i64, i64>, BTreeSet<Account>), Impo
 fn of_model(grants: &[Grant]) -> BTreeSet<Account> {
     let account = |Grant { user, role, permission }: &Grant| {
         let range = permission
-            .iter()
+            .as_ref()
             .map(|(key, end, _)| (key.as_bytes().to_vec(), end.as_bytes().to_vec()));
-        (user.clone(), role.clone(), range.filter(|_| user.is_none()).next())
+        (user.clone(), role.clone(), range.filter(|_| user.is_none()))
     };
     grants.iter().map(account).collect()
 }

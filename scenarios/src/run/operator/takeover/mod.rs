@@ -144,7 +144,12 @@ impl Takeover {
         let clear = tail::alarm(AlarmAction::Deactivate);
         accepted("clearing the alarm", answer(client.maintenance().alarm(clear)).await)?;
         let mut kv = client.kv();
-        accepted("a put", answer(kv.put(PutRequest::new("after", ""))).await).map(drop)
+        accepted("a put", answer(kv.put(PutRequest::new("after", ""))).await)?;
+        // A mistake may follow, and its checks expect that all members have this key.
+        for member in self.members.all() {
+            self.await_service(member).await?;
+        }
+        Ok(())
     }
 
     fn shuffled(&mut self) -> Vec<usize> {
