@@ -35,8 +35,11 @@ impl Exporter {
             let serving = self.members.serving();
             let Some(&member) = serving.get(dice.index(serving.len())) else { continue };
             // A follower may apply an entry before its own log has it.
-            let view =
-                self.members.cluster.look(member, 0).filter(|it| it.durable >= it.raft.applied);
+            let view = self
+                .members
+                .cluster
+                .look(member, 0)
+                .filter(|it| it.durable >= Some(self.members.status(member).applied));
             let disk = self.members.host(member).disk().clone();
             let is_intact = !disk.is_damaged() && disk.astray().is_empty();
             let Some(view) =

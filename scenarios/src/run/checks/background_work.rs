@@ -11,6 +11,7 @@ use detcd_api::etcdserverpb::{
 };
 use detcd_node::observer::Observation;
 use futures_util::{StreamExt, stream};
+use jepsen_like::calls::Log;
 use jepsen_like::history::{CompactRequest, Request};
 use jepsen_like::workload::{WINDOW_BYTES, World};
 use openraft_rt::AsyncRuntime;
@@ -143,7 +144,8 @@ impl Liveness {
                 WatchRequest { request_union: Some(cancel) }
             });
             let mut requests = tonic::Request::new(stream::iter([request]).chain(cancels));
-            if has_users {
+            // Callers may have enabled or disabled authentication.
+            if self.model.look(|store| store.tables.accounts.is_enabled) {
                 let login = AuthenticateRequest { name: "root".into(), password: "root".into() };
                 let token = client.auth().authenticate(login).await.ok()?.into_inner().token;
                 requests.metadata_mut().insert("token", token.parse().ok()?);
