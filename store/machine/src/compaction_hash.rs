@@ -87,8 +87,7 @@ impl Machine {
     /// means the current revision. The hash at a negative revision covers no rows.
     pub fn hash_source(&self, revision: i64) -> Result<HashSource, Rejection> {
         let of_compaction = self.hashes.0.iter().find(|(span, _)| span.revision == revision);
-        // Revision 0 means the current one, even after a compaction of revision 0.
-        match of_compaction.filter(|_| revision != 0) {
+        match of_compaction {
             Some((span, Some(hash))) => {
                 return Ok(HashSource::Known(SpanHash { span: *span, hash: *hash }));
             }

@@ -29,6 +29,17 @@ impl<R: Runtime> State<R> {
         answer
     }
 
+    /// The hash at the current revision. After a compaction of revision 0, [`Self::hash_at`] gives the hash of that
+    /// compaction for revision 0, as etcd does.
+    pub async fn newest_hash(&self) -> Result<HashAnswer, ReadError> {
+        let answer = self.hash_at(0).await?;
+        if answer.hash.span.revision == 0 {
+            self.hash_at(answer.revision).await
+        } else {
+            Ok(answer)
+        }
+    }
+
     /// Returns the current revision, and a hash of the key space, users, roles, leases and alarms.
     pub async fn hash_whole(&self) -> Result<(i64, u32), ReadError> {
         let begin = R::Instant::now();

@@ -29,7 +29,7 @@ impl<R: Runtime> Checker<R> {
 
     /// Describes which members have other data than this member. Members that do not answer are skipped.
     pub async fn difference(&self) -> Result<Option<Difference>, String> {
-        let local = self.replica.hash_at(0).await.map_err(|error| error.to_string())?;
+        let local = self.replica.state().newest_hash().await.map_err(|error| error.to_string())?;
         let peers = peer_hashes(&self.replica, local.hash.span.revision).await;
         let unequal = compare::unequal(&local, &peers);
         if unequal.is_empty() {

@@ -52,12 +52,12 @@ impl<R: Runtime> Checker<R> {
     }
 
     async fn check_newest(&self) {
-        let Ok(before) = self.replica.hash_at(0).await else { return };
+        let Ok(before) = self.replica.state().newest_hash().await else { return };
         let peers = peer_hashes(&self.replica, before.hash.span.revision).await;
         if self.replica.read_barrier().await.is_err() {
             return;
         }
-        let Ok(after) = self.replica.hash_at(0).await else { return };
+        let Ok(after) = self.replica.state().newest_hash().await else { return };
         let own = self.replica.member_id();
         if let Some(mut id) = compare::damaged(own, (&before, &after), &peers) {
             // etcd blames a follower even if only the leader differs.

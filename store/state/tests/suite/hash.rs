@@ -35,9 +35,9 @@ async fn the_hash_of_a_fixed_state_is_that_of_earlier_releases() {
 }
 
 #[tokio::test]
-async fn revision_0_is_the_current_one_even_after_its_compaction() {
+async fn the_newest_hash_covers_the_writes_after_a_compaction_of_revision_0() {
     let member = Member::new().await;
     member.apply(Command::Compact(Compact { revision: 0 })).await;
     member.put("a").await;
-    assert_eq!(member.state.hash_at(0).await.unwrap().hash.span.revision, 2);
+    assert_eq!(member.state.newest_hash().await.unwrap().hash.span.revision, 2);
 }

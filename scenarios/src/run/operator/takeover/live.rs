@@ -172,7 +172,7 @@ fn fits_database<R: Runtime>(
             let state = State::resume(storage.clone(), index).await?;
             let machine =
                 state.with_machine(|it| (it.digest(), it.key_count(), it.compaction_pending()));
-            summaries.push((machine, state.hash_at(0).await.ok()));
+            summaries.push((machine, state.newest_hash().await.ok()));
         }
         storage.stop().await;
         Ok(is_reused && summaries[0] == summaries[1])
