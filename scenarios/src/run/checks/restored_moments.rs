@@ -33,9 +33,11 @@ pub(super) fn check(
     // A revision may come with any earlier leases and users, but with no later ones.
     let candidates: Vec<&Moment> =
         recent.iter().filter(|it| is_asked || it.revision <= revision).collect();
+    // The job may first read an id after its lease has ended, and after another lease has got that id.
+    let later = timeline.during(time.saturating_sub(AGE_MAX + slack)..Micros::MAX);
     let has_existed = |(id, ttl): (&i64, &i64)| {
-        let ttls = candidates.iter().filter_map(|it| it.tables.leases.get(id));
-        ttls.into_iter().any(|it| it == ttl || *ttl == UNKNOWN_TTL)
+        candidates.iter().any(|it| it.tables.leases.contains_key(id))
+            && (*ttl == UNKNOWN_TTL || later.iter().any(|it| it.tables.leases.get(id) == Some(ttl)))
     };
     let is_lasting = |id: &&i64| candidates.iter().all(|it| it.tables.leases.contains_key(id));
     let mut lasting =

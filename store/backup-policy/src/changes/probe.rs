@@ -52,14 +52,10 @@ impl Probe {
             users = Some(summary.users);
         }
 
-        let (mut leases, mut new) = (Leases::new(), BTreeSet::new());
-        for lease in within::<R, _>(patience, member.leases()).await.map_err(text)?.leases {
-            match known.and_then(|known| known.get(&lease.id)) {
-                Some(ttl) => _ = leases.insert(lease.id, *ttl),
-                None => _ = new.insert(lease.id),
-            }
-        }
-        leases.extend(read_leases::<R>(member, new, patience).await?);
+        let listed = within::<R, _>(patience, member.leases()).await.map_err(text)?.leases;
+        let ids = listed.iter().map(|lease| lease.id).collect();
+        let (mut leases, unknown) = split_leases(ids, known, began);
+        leases.extend(read_leases::<R>(member, unknown, patience).await?);
         state.leases = checksum(&leases);
 
         let mut is_outdated = false;
@@ -84,6 +80,21 @@ impl Probe {
             is_outdated,
         })
     }
+}
+
+/// Returns the leases that keep their known TTL, and the ids whose TTL must be read. A client may grant an id again with
+/// another TTL, which no list shows. So the known leases are read again in turn, one group in each second.
+fn split_leases(ids: BTreeSet<i64>, known: Option<&Leases>, now: Time) -> (Leases, BTreeSet<i64>) {
+    let groups = ids.len().div_ceil(PARALLEL_CALLS) as u64;
+    let (mut kept, mut unknown) = (Leases::new(), BTreeSet::new());
+    for (place, id) in (0..).zip(ids) {
+        let is_due = place % groups == now.0.unsigned_abs() / 1_000 % groups;
+        match known.and_then(|known| known.get(&id)).filter(|_| !is_due) {
+            Some(ttl) => _ = kept.insert(id, *ttl),
+            None => _ = unknown.insert(id),
+        }
+    }
+    (kept, unknown)
 }
 
 /// Only a snapshot has the hashes of the passwords.
@@ -116,4 +127,23 @@ pub(super) async fn read_leases<R: Runtime>(
             .extend(found.iter().filter(|it| it.granted_ttl > 0).map(|it| (it.id, it.granted_ttl)));
     }
     Ok(leases)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_known_lease_is_read_again_but_few_at_a_time() {
+        let known: Leases = (1..=200).map(|id| (id, 60)).collect();
+        let mut unread: BTreeSet<i64> = known.keys().copied().collect();
+        for second in 0..4 {
+            let (kept, read) =
+                split_leases((1..=201).collect(), Some(&known), Time(second * 1_000));
+            assert!(read.contains(&201) && read.len() <= PARALLEL_CALLS + 1);
+            assert_eq!(kept.len() + read.len(), 201);
+            unread.retain(|id| !read.contains(id));
+        }
+        assert_eq!(unread, BTreeSet::new());
+    }
 }

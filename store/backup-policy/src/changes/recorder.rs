@@ -220,7 +220,8 @@ impl Recorder {
         let time = time.max(Time(self.unchanged_until.0 + 1));
         if self.last.is_mark() && revision == self.last.revision && state == self.state {
             self.unchanged_until = time;
-            if !must_mark && self.leases.is_some() && time.since(self.last.time) < IDLE_PAUSE {
+            let has_same_leases = self.leases.as_ref() == Some(&leases);
+            if !must_mark && has_same_leases && time.since(self.last.time) < IDLE_PAUSE {
                 return Ok(());
             }
         }
@@ -286,7 +287,7 @@ async fn add_used_leases<R: Runtime>(
 }
 
 fn lease_changes(before: Option<&Leases>, now: &Leases) -> Changes {
-    let granted = now.iter().filter(|(id, _)| before.is_none_or(|before| !before.contains_key(id)));
+    let granted = now.iter().filter(|(id, ttl)| before.and_then(|it| it.get(id)) != Some(ttl));
     let revoked = before.into_iter().flat_map(Leases::keys).filter(|id| !now.contains_key(id));
     Changes {
         has_all_leases: before.is_none(),
