@@ -22,7 +22,8 @@ use crate::history::{Info, InfoKind, OpId, Refusal, RefusalKind, Request};
 use crate::workload::{Channel, End, Endpoints, Recorder, StopSign, WINDOW_BYTES, World, end_of};
 
 pub(super) const PATIENCE: Duration = Duration::from_millis(1_500);
-const ROOT: &str = "root";
+const GROUPS_PER_SWEEP: u64 = 150;
+pub(super) const ROOT: &str = "root";
 
 #[derive(Debug, Clone)]
 pub struct Caller<W: World, L> {
@@ -59,6 +60,9 @@ impl<W: World, L: Log> Caller<W, L> {
                 channels.insert(member, route.channel);
             }
             let route = Route { member, channel: channels[&member].clone() };
+            if dice.below(GROUPS_PER_SWEEP) == 0 {
+                self.sweep(&route, &mut dice).await;
+            }
             let mut group = Vec::new();
             for _ in 0..*dice.pick(&[1, 1, 1, 1, 1, 1, 2, 2, 3, 8]) {
                 let (method, request, user) = self.draw(&weights, &mut dice);
@@ -72,7 +76,7 @@ impl<W: World, L: Log> Caller<W, L> {
         }
     }
 
-    /// Each run has its own favourite methods, and omits some others.
+    /// Each run has its own favourite services and methods, and omits some others.
     pub(super) fn weights(&self) -> Vec<u64> {
         let mut dice = self.machine.dice("weights of methods");
         let weight = |method: &MethodDescriptor| {
@@ -85,15 +89,17 @@ impl<W: World, L: Log> Caller<W, L> {
                 ("Auth", _) | (_, "Alarm") => 3,
                 _ => 1,
             };
-            usual * dice.pick(&[0, 1, 1, 1, 1, 4]) + u64::from(method.name() == "Put")
+            let of_service = *self.machine.dice(method.parent_service().name()).pick(&[1, 1, 4]);
+            usual * of_service * dice.pick(&[0, 1, 1, 1, 1, 4]) + u64::from(method.name() == "Put")
         };
         METHODS.iter().map(weight).collect()
     }
 
     pub(super) fn draw(&self, weights: &[u64], dice: &mut Dice) -> Draft {
-        if dice.percent(12) {
-            let recorded = self.calls.lock();
-            let earlier = recorded.calls.iter().rev().nth(dice.index(6));
+        if dice.percent(20) {
+            // The repetition of an older call often reverses a later one.
+            let (recorded, span) = (self.calls.lock(), *dice.pick(&[6, 6, 60]));
+            let earlier = recorded.calls.iter().rev().nth(dice.index(span));
             if let Some(call) = earlier {
                 let user = call.credential.user().filter(|_| dice.percent(50)).map(String::from);
                 return (call.method, call.request.clone(), user.or_else(|| self.any_user(dice)));

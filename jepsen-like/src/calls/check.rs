@@ -11,8 +11,8 @@ use tonic::{Code, Status};
 
 use super::record::decode;
 use super::{Call, Calls, Credential, Recorded, Timeline, check_watches};
-use crate::history::Micros;
-use crate::model::{Answer, Command, Effect, Requester, Store};
+use crate::history::{Blob, Micros};
+use crate::model::{Answer, Command, Effect, Requester, Span, Store};
 
 /// A member checks these against its own state, without a read index.
 const LOCAL_REFUSALS: [Error; 7] = [
@@ -43,6 +43,8 @@ pub struct Options {
     pub token_ttl: Option<Micros>,
     /// Whether the members' clocks keep their rate and never jump.
     pub has_true_clocks: bool,
+    /// Whether the cluster has only one member, so that a proxy cannot turn to one that lags.
+    pub has_one_member: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,6 +64,7 @@ pub fn check(timeline: &Timeline, calls: &Calls, options: &Options) -> Option<Pr
     for call in &recorded.calls {
         let checked = check_header(timeline, call)
             .and_then(|()| check_token_age(timeline, &recorded, call, options))
+            .and_then(|()| check_own_writes(timeline, &recorded.calls, call, options))
             .and_then(|()| check_service(call, options));
         problems.extend(checked.err().map(|summary| problem(call, summary, "")));
     }
@@ -349,6 +352,46 @@ fn check_header(timeline: &Timeline, call: &Call) -> Result<(), String> {
         return Ok(());
     }
     Err("has a wrong header".to_owned())
+}
+
+/// A proxy may answer a read from its cache, but not after it has acknowledged a write to those keys.
+fn check_own_writes(
+    timeline: &Timeline,
+    calls: &[Call],
+    read: &Call,
+    options: &Options,
+) -> Result<(), String> {
+    let is_checked = options.has_one_member && read.method.name() == "Range";
+    let Some(seen) = is_checked.then(|| revision_of_keys(read)).flatten() else { return Ok(()) };
+    let request: RangeRequest = decode(&read.request);
+    if request.revision > 0 || seen >= timeline.at(read.begin.committed).revision {
+        return Ok(());
+    }
+    let (key, end) = (Blob::from(&request.key[..]), Blob::from(&request.range_end[..]));
+    let earlier = calls.iter().filter(|it| it.end.time < read.begin.time && has_written(it));
+    let unseen = earlier.filter_map(revision_of_keys).filter(|revision| *revision > seen);
+    let mut changes = unseen.flat_map(|revision| timeline.store().keys.changes_at(revision));
+    match changes.any(|change| Span::new(&key, &end).contains(change.kv.key.as_bytes())) {
+        true => Err("misses a write that its endpoint has acknowledged".to_owned()),
+        false => Ok(()),
+    }
+}
+
+fn has_written(call: &Call) -> bool {
+    fn writes(txn: &TxnResponse) -> bool {
+        txn.responses.iter().any(|op| match &op.response {
+            Some(response_op::Response::ResponsePut(_)) => true,
+            Some(response_op::Response::ResponseDeleteRange(response)) => response.deleted > 0,
+            Some(response_op::Response::ResponseTxn(nested)) => writes(nested),
+            Some(response_op::Response::ResponseRange(_)) | None => false,
+        })
+    }
+    let Some(Ok(response)) = &call.answer else { return false };
+    match call.method.name() {
+        "DeleteRange" => decode::<DeleteRangeResponse>(response).deleted > 0,
+        "Txn" => writes(&decode(response)),
+        method => method == "Put",
+    }
 }
 
 fn check_token_age(

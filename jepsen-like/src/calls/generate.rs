@@ -5,7 +5,8 @@
 
 use bytes::Bytes;
 use prost_reflect::{
-    DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, MethodDescriptor, Value,
+    DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, MethodDescriptor, ReflectMessage,
+    Value,
 };
 
 use crate::dice::Dice;
@@ -23,6 +24,8 @@ const USERS: [&str; 6] =
 const ROLES: [&str; 6] = ["role-1", "role-1", "role-2", "role-2", "root", "\"\n\u{1F600}"];
 /// The focus is often one of this many latest changes, so that concurrent calls meet on one key.
 const RECENT: usize = 4;
+/// The callers move on to another permission after this many changes of keys.
+const FOCUS_CHANGES: usize = 100;
 
 /// Draws a request that suits the state of `store`.
 pub fn draw_request(method: &MethodDescriptor, store: &Store, dice: &mut Dice) -> DynamicMessage {
@@ -40,10 +43,16 @@ pub(super) struct Generator<'a> {
 impl<'a> Generator<'a> {
     pub(super) fn new(store: &'a Store, dice: &'a mut Dice) -> Self {
         let grants = store.tables.accounts.grants();
-        // Of two draws, take the more complete one.
-        let drawn = [0; 2].map(|_| grants.get(dice.index(grants.len())));
-        let parts = |it: &&Grant| u8::from(it.user.is_some()) + u8::from(it.permission.is_some());
-        let grant = drawn.into_iter().flatten().max_by_key(parts).cloned().unwrap_or_default();
+        let is_complete = |it: &&Grant| it.user.is_some() && it.permission.is_some();
+        let complete = Vec::from_iter(grants.iter().filter(is_complete));
+        let grant = match dice.weighted(&[35, 35, 30]) {
+            // For a while, all callers meet on this permission.
+            0 => complete.get(store.keys.changes().len() / FOCUS_CHANGES % complete.len().max(1)),
+            1 => complete.get(dice.index(complete.len())),
+            _ => None,
+        };
+        let grant = grant.copied().or_else(|| grants.get(dice.index(grants.len())));
+        let grant = grant.cloned().unwrap_or_default();
         let mut generator = Self { store, dice, kv: KeyValue::default(), grant };
         generator.move_focus();
         generator
@@ -85,6 +94,9 @@ impl<'a> Generator<'a> {
             .oneofs()
             .map(|oneof| self.dice.pick(&oneof.fields().collect::<Vec<_>>()).clone())
             .collect();
+        if kind.name() == "TxnRequest" && self.dice.percent(35) {
+            return self.single_operation(message, depth);
+        }
         for field in kind.fields() {
             let is_message = field.kind().as_message().is_some();
             let percent = match field.name() {
@@ -111,6 +123,14 @@ impl<'a> Generator<'a> {
             align_target(&mut message);
         }
         message
+    }
+
+    /// One refused operation hides the results of all others, so many transactions have only one.
+    fn single_operation(&mut self, mut txn: DynamicMessage, depth: u64) -> DynamicMessage {
+        let branch = *self.dice.pick(&["success", "success", "success", "failure"]);
+        let field = txn.descriptor().get_field_by_name(branch).expect("a transaction has branches");
+        txn.set_field(&field, Value::List(vec![self.value(&field, depth)]));
+        txn
     }
 
     fn list(&mut self, field: &FieldDescriptor, depth: u64) -> Vec<Value> {
@@ -232,7 +252,12 @@ impl<'a> Generator<'a> {
             (_, name) if name.ends_with("mod_revision") => kv.mod_revision + near,
             (_, name) if name.ends_with("revision") => {
                 let older = keys.revision() - self.dice.below(20).cast_signed();
-                self.dice.pick(&[keys.revision(), older, keys.compacted(), kv.mod_revision]) + near
+                // A deletion is an edge in the history of a key, even if the key exists again.
+                let mut deletions = keys.changes().iter().rev().filter(|it| it.kv.version == 0);
+                let deleted = deletions.nth(self.dice.index(RECENT));
+                let deleted = deleted.map_or(older, |change| change.kv.mod_revision);
+                let edges = [keys.revision(), older, keys.compacted(), kv.mod_revision, deleted];
+                self.dice.pick(&edges) + near
             }
             _ => *self.dice.pick(&NUMBERS),
         }

@@ -12,6 +12,7 @@ mod limits;
 pub mod methods;
 mod record;
 pub mod sequential;
+mod sweep;
 #[cfg(test)]
 mod tests;
 mod timeline;

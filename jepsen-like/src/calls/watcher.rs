@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::Streaming;
 
-use super::caller::{Caller, Draft};
+use super::caller::{Caller, Draft, Route};
 use super::record::decode;
 use super::{Log, WatchMessage, WatchStream, methods, wire};
 use crate::dice::Dice;
@@ -17,6 +17,12 @@ use crate::workload::{StopSign, WINDOW_BYTES, World};
 
 /// Progress notifications for the whole stream have this id, so a watcher with it would be ambiguous.
 pub(super) const WHOLE_STREAM: i64 = -1;
+
+pub(super) struct OpenWatch {
+    requests: mpsc::UnboundedSender<Bytes>,
+    responses: Streaming<Bytes>,
+    pub(super) record: WatchStream,
+}
 
 impl<W: World, L: Log> Caller<W, L> {
     /// Opens one stream after the other until `stop` is raised. `pace` is the mean time between two steps.
@@ -31,51 +37,55 @@ impl<W: World, L: Log> Caller<W, L> {
     async fn stream(&self, pace: Duration, stop: &StopSign, dice: &mut Dice) -> Option<()> {
         let (member, window) = (self.members.pick(dice), *dice.pick(&[WINDOW_BYTES, 2_000]));
         let route = self.connect(member, window).await?;
-        let (method, first, user) = self.draw_watch_request(dice, true);
-        let credential = self.credential(&route, user, dice).await;
-        let (requests, queue) = mpsc::unbounded_channel();
-        let opened = self.log.position(member);
-        let mut messages = vec![(opened, WatchMessage::Sent(decode(&first)))];
-        requests.send(first).ok()?;
-        let token = credential.token().map(|token| token.text.as_str());
-        let opening = wire::open(route.channel, method, token, UnboundedReceiverStream::new(queue));
-        let mut responses = self.machine.timeout(self.patience(), opening).await.ok()?.ok()?;
+        let mut watch = self.open_watch(route, self.draw_watch_request(dice, true), dice).await?;
         for _ in 0..dice.between(1..=40) {
             match dice.weighted(&[30, 60, 10]) {
                 _ if stop.is_raised() => break,
                 0 => {
                     let (_, request, _) = self.draw_watch_request(dice, false);
-                    messages
-                        .push((self.log.position(member), WatchMessage::Sent(decode(&request))));
+                    let sent = WatchMessage::Sent(decode(&request));
+                    watch.record.messages.push((self.log.position(member), sent));
                     // The responses show why the stream has ended.
-                    requests.send(request).ok();
+                    watch.requests.send(request).ok();
                 }
                 1 => {
-                    let time = dice.around(pace * 4);
-                    if self.read(member, &mut responses, time, &mut messages).await.is_none() {
+                    if self.read(&mut watch, dice.around(pace * 4)).await.is_none() {
                         break;
                     }
                 }
                 _ => self.machine.sleep(dice.around(pace * 8)).await,
             }
         }
-        self.calls.lock().streams.push(WatchStream { credential, member, opened, messages });
+        self.calls.lock().streams.push(watch.record);
         Some(())
     }
 
-    /// Reads responses for the time `lasting`. Returns `None` if the stream ends.
-    async fn read(
+    pub(super) async fn open_watch(
         &self,
-        member: usize,
-        responses: &mut Streaming<Bytes>,
-        lasting: Duration,
-        messages: &mut Vec<(super::Position, WatchMessage)>,
-    ) -> Option<()> {
+        route: Route<W::Channel>,
+        (method, first, user): Draft,
+        dice: &mut Dice,
+    ) -> Option<OpenWatch> {
+        let (member, credential) = (route.member, self.credential(&route, user, dice).await);
+        let (requests, queue) = mpsc::unbounded_channel();
+        let opened = self.log.position(member);
+        let messages = vec![(opened, WatchMessage::Sent(decode(&first)))];
+        requests.send(first).ok()?;
+        let token = credential.token().map(|token| token.text.as_str());
+        let opening = wire::open(route.channel, method, token, UnboundedReceiverStream::new(queue));
+        let responses = self.machine.timeout(self.patience(), opening).await.ok()?.ok()?;
+        let record = WatchStream { credential, member, opened, messages };
+        Some(OpenWatch { requests, responses, record })
+    }
+
+    /// Reads responses for the time `lasting`. Returns `None` if the stream ends.
+    pub(super) async fn read(&self, watch: &mut OpenWatch, lasting: Duration) -> Option<()> {
+        let WatchStream { member, ref mut messages, .. } = watch.record;
         let end = self.machine.elapsed() + lasting;
         loop {
             let (since, left) =
                 (self.log.position(member), end.saturating_sub(self.machine.elapsed()));
-            let Ok(response) = self.machine.timeout(left, responses.message()).await else {
+            let Ok(response) = self.machine.timeout(left, watch.responses.message()).await else {
                 messages.push((self.log.position(member), WatchMessage::Silence(since)));
                 return Some(());
             };

@@ -9,7 +9,7 @@ use crate::dice::Dice;
 use crate::history::{
     Blob, Compare, CompareResult, CompareTarget, DeleteRangeRequest, LeaseId, LeaseRequest,
     LeaseResponse, LockRequest, LockResponse, PutRequest, RangeRequest, Request, RequestOp,
-    Response, TxnRequest,
+    Response, TxnRequest, lock_prefix,
 };
 
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -65,6 +65,9 @@ impl<W: World> Locker<W> {
             }
             if let Some(owned) = self.acquire(&mut dice).await {
                 self.write(&owned, &mut dice, &stop).await;
+                if dice.percent(30) {
+                    self.evict_rival(&owned, &mut dice).await;
+                }
                 self.give_back(&owned, &mut dice).await;
             }
         }
@@ -130,6 +133,18 @@ impl<W: World> Locker<W> {
             self.session.call_as(op, member, request, PATIENCE).await;
             self.session.machine().sleep(dice.around(self.pace)).await;
         }
+    }
+
+    /// Revokes the lease of a client that waits for the same lock. Few runs last until such a lease expires.
+    async fn evict_rival(&mut self, owned: &Owned, dice: &mut Dice) -> Option<Response> {
+        let range_end = Blob::from([owned.name.as_bytes(), b"0"].concat());
+        let list = RangeRequest { key: lock_prefix(&owned.name), range_end, ..Default::default() };
+        let Response::Range(mut found) = self.call(Request::Range(list), dice).await? else {
+            return None;
+        };
+        found.kvs.retain(|kv| kv.key != owned.key && kv.lease != 0);
+        let id = found.kvs.get(dice.index(found.kvs.len()))?.lease;
+        self.call(Request::Lease(LeaseRequest::Revoke { id }), dice).await
     }
 
     async fn give_back(&mut self, owned: &Owned, dice: &mut Dice) {

@@ -477,6 +477,7 @@ impl Run {
             session,
             findings: self.findings.clone(),
             model: self.model.clone(),
+            callers: self.callers.lock().clone(),
             healed: Vec::new(),
             asked_from: Duration::ZERO,
             may_lack_space: self.plan.may_lack_space(),

@@ -13,7 +13,7 @@ use super::{
     sped_up, speeds, workload,
 };
 use crate::dice::Dice;
-use crate::plan::{Actor, ClusterPlan, Plan, Step, Workload};
+use crate::plan::{Actor, ClusterPlan, Plan, Proxy, Step, Workload};
 
 struct Draft {
     streams: Streams,
@@ -133,6 +133,16 @@ impl Draft {
         self.workload.users = *self.dice.pick(&[0, 1, 2, 2]);
         let (cluster, workload) = (self.cluster.clone(), self.workload.clone());
         (self.cluster, self.workload) = short::add_features(&self.streams, cluster, workload, 30);
+        if self.cluster.members == 1 && !self.cluster.json && self.dice.percent(20) {
+            self.cluster.proxy = Some(Proxy::Grpc);
+        }
+        if self.cluster.members > 1 && self.dice.percent(50) {
+            self.cluster.snapshot_count = 20;
+            return self.perform(|patterns| {
+                patterns.wait(3);
+                patterns.return_from_afar();
+            });
+        }
         self.perform_one_of(&[
             |patterns| patterns.wait(8),
             |patterns| {

@@ -17,13 +17,16 @@ use crate::workload::{ClientSetup, Machine, Tasks};
 
 /// The callers of a run send about this many groups of calls together, however long the run is.
 const GROUPS: u32 = 200;
+/// Calls are cheaper without replication.
+const GROUPS_OF_ONE_MEMBER: u32 = 400;
 /// Without faults, fast machines answer within this time. It is shorter than a heartbeat and than most timers.
 const LATENCY_MAX: Duration = Duration::from_millis(90);
 /// After the first election, members publish their names and agree on a version.
 const WARM_UP: Duration = Duration::from_millis(200);
 
+#[derive(Clone)]
 pub(crate) struct Callers {
-    calls: Calls,
+    caller: Caller<Machine, ModelLog>,
     began: Duration,
 }
 
@@ -34,7 +37,7 @@ impl Callers {
         log: &ModelLog,
         tasks: &mut Tasks,
     ) -> Self {
-        let (calls, cluster) = (Calls::default(), &plan.cluster);
+        let cluster = &plan.cluster;
         let machine = (setup.machine)("callers");
         let mut dice = machine.dice("callers");
         // A plan that only has users may expect the cluster to serve all the time.
@@ -47,14 +50,15 @@ impl Callers {
         let caller = Caller {
             machine: machine.clone(),
             log: log.clone(),
-            calls: calls.clone(),
+            calls: Calls::default(),
             recorder: setup.recorder.clone(),
             members: setup.members.clone(),
             limits,
             certificate: cluster.certifies_clients().then_some(CERTIFICATE_USER),
         };
         let count = 1 + dice.below(3) as u32;
-        let pace = plan.duration * count / GROUPS;
+        let groups = if cluster.members == 1 { GROUPS_OF_ONE_MEMBER } else { GROUPS };
+        let pace = plan.duration * count / groups;
         for number in 0..count {
             let calling = caller.clone().call(format!("caller {number}"), pace, tasks.stop.clone());
             tasks.start(&machine, calling);
@@ -63,7 +67,15 @@ impl Callers {
             let (name, pace) = (format!("watching caller {number}"), plan.duration / 80);
             tasks.start(&machine, caller.clone().watch(name, pace, tasks.stop.clone()));
         }
-        Self { calls, began: machine.elapsed() }
+        Self { caller, began: machine.elapsed() }
+    }
+
+    /// Reads everything back from each member.
+    pub(crate) async fn sweep(self) {
+        let Caller { machine, .. } = self.caller.clone();
+        let mut tasks = Tasks::default();
+        tasks.start(&machine, async move { self.caller.sweep_all().await });
+        tasks.stop().await;
     }
 
     /// Returns the number of answers.
@@ -78,14 +90,15 @@ impl Callers {
             healthy: micros(self.began + WARM_UP)..micros(self.end_of_health(plan, members)),
             latency_max: micros(LATENCY_MAX),
             has_quota: plan.sets_quota(),
-            token_ttl: token_ttl(&plan.cluster).map(micros),
+            token_ttl: token_ttl(&members.world, &plan.cluster).map(micros),
             has_true_clocks: !plan.moves_clocks(),
+            has_one_member: members.all().count() == 1,
         };
-        if let Some(problem) = log.timeline(|it| calls::check(it, &self.calls, &options)) {
+        if let Some(problem) = log.timeline(|it| calls::check(it, &self.caller.calls, &options)) {
             let message = format!("{}{DETAILS}{}", problem.summary, problem.details);
             findings.add_at(Duration::from_micros(problem.period.end), "model", message);
         }
-        let (responses, errors) = self.calls.count();
+        let (responses, errors) = self.caller.calls.count();
         (responses + errors) as u64
     }
 

@@ -15,6 +15,7 @@ use super::findings::{Findings, seconds};
 use super::recoverable;
 use super::serving_check::serving_put;
 use crate::plan::Plan;
+use crate::run::actors::callers::Callers;
 use crate::run::cluster::members::Members;
 use crate::run::model_log::ModelLog;
 use crate::run::operator::membership_changes::Changes;
@@ -40,6 +41,7 @@ pub(crate) struct Liveness {
     pub(crate) session: Session,
     pub(crate) findings: Findings,
     pub(crate) model: ModelLog,
+    pub(crate) callers: Option<Callers>,
     /// The members that must run and serve.
     pub(crate) healed: Vec<usize>,
     /// When the cluster was healed.
@@ -68,6 +70,9 @@ impl Liveness {
         self.healed = self.members.serving();
         for member in self.members.serving() {
             let Some(()) = self.serves(member, self.step_deadline()).await else { return };
+        }
+        if let Some(callers) = self.callers.take() {
+            callers.sweep().await;
         }
         if plan.has_leases() {
             let Some(()) = self.leases_end(plan, self.step_deadline()).await else { return };

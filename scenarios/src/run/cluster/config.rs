@@ -53,8 +53,10 @@ fn signed_tokens(dice: &mut Dice, ttl: Duration) -> AuthToken {
 }
 
 /// The lifetime of simple tokens, if it is short. Signed tokens live twice as long.
-pub(crate) fn token_ttl(plan: &ClusterPlan) -> Option<Duration> {
-    (plan.has(Actor::Callers) && plan.speeds.is_default()).then_some(SHORT_TOKEN_TTL)
+pub(crate) fn token_ttl(world: &World, plan: &ClusterPlan) -> Option<Duration> {
+    // An expired token would hide that a member still accepts a revoked one.
+    let is_short = world.streams().draw(Stream::Fault, Key::of("short tokens")).below(2) == 0;
+    (is_short && plan.has(Actor::Callers) && plan.speeds.is_default()).then_some(SHORT_TOKEN_TTL)
 }
 
 pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
@@ -88,7 +90,7 @@ pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
     }
     plan.speeds.apply(&mut config);
     config.member.bcrypt_cost = BCRYPT_COST;
-    config.member.auth_token_ttl = token_ttl(plan).unwrap_or(config.member.auth_token_ttl);
+    config.member.auth_token_ttl = token_ttl(world, plan).unwrap_or(config.member.auth_token_ttl);
     plan.sizes.apply(&mut config.member);
     let budget = world.streams().draw(Stream::Fault, Key::of("memory budget"));
     if plan.sizes.cache_bytes.is_some() && budget.below(2) == 0 {
@@ -106,7 +108,7 @@ pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
     if tokens.below(SIGNED_TOKENS_ONE_IN) == 0 && plan.clock_offsets.is_zero() {
         let mut dice = Dice::new(world.streams().source(Stream::Fault, "token key"));
         // The expiry of a signed token is rounded down to seconds.
-        let ttl = token_ttl(plan).map_or(SIGNED_TOKENS_TTL, |ttl| 2 * ttl);
+        let ttl = token_ttl(world, plan).map_or(SIGNED_TOKENS_TTL, |ttl| 2 * ttl);
         config.member.auth_token = signed_tokens(&mut dice, ttl);
     }
     if plan.has(Actor::Settings) {

@@ -9,7 +9,7 @@ impl Patterns {
         for _ in 0..self.dice.between(1..=4) {
             self.write_sectors();
             self.now += self.dice.between(0..=15);
-            if self.dice.percent(70) {
+            if self.dice.percent(50) {
                 self.step(format!("power-loss-in-write {name}"));
             } else {
                 let (call, files) = (self.pick(&["write", "sync"]), self.pick(&["wal", "state"]));
@@ -19,12 +19,10 @@ impl Patterns {
             self.step(format!("restart {name}"));
             self.now += self.long_time();
         }
-        if self.dice.percent(50) {
-            // Only a power loss shows which data a failed sync has lost.
-            self.step(format!("send 1 writes through {name}"));
-            self.wait(1);
-            self.step(format!("power-loss {name}"));
-        }
+        // Only a power loss shows which data a failed sync has lost.
+        self.step(format!("send 1 writes through {name}"));
+        self.wait(1);
+        self.step(format!("power-loss {name}"));
     }
 
     /// Damages stored data. The member then reads it at a start, and may pass it on as the leader.

@@ -1,0 +1,90 @@
+//! Reads back everything that the model knows. Random calls seldom read the one thing that a fault has changed.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use detcd_api::etcdserverpb::watch_request::RequestUnion;
+use detcd_api::etcdserverpb::*;
+use futures_util::future::join_all;
+use prost::Message;
+
+use super::caller::{Caller, Draft, ROOT, Route};
+use super::{Credential, Log, methods};
+use crate::dice::Dice;
+use crate::model::{Grant, Store};
+use crate::workload::{WINDOW_BYTES, World};
+
+/// A sweep reads at most this many leases, and tries at most this many tokens.
+const ITEMS_MAX: usize = 12;
+const WATCH_TIME: Duration = Duration::from_millis(120);
+
+impl<W: World, L: Log> Caller<W, L> {
+    /// Sweeps all members at once.
+    pub async fn sweep_all(&self) {
+        let sweep = async |place| {
+            let route = self.connect(self.members.at(place), WINDOW_BYTES).await?;
+            self.sweep(&route, &mut self.machine.dice(&format!("sweep {place}"))).await
+        };
+        join_all((0..self.members.count()).map(sweep)).await;
+    }
+
+    /// Stops at the first call without an answer.
+    pub(super) async fn sweep(&self, route: &Route<W::Channel>, dice: &mut Dice) -> Option<()> {
+        let (method, request, _) = draft("Range", &RangeRequest::key("a"), ROOT);
+        let tokens = Vec::from_iter(self.calls.lock().tokens.iter().rev().take(ITEMS_MAX).cloned());
+        for token in tokens {
+            let credential = Credential::Token(token);
+            self.send(route, method, request.clone(), credential, self.patience()).await?;
+        }
+        for (method, request, user) in self.log.look(reads) {
+            let credential = self.credential(route, user, dice).await;
+            self.send(route, method, request, credential, self.patience()).await?;
+        }
+        let first = self.log.look(watch_of_history);
+        let mut watching = self.open_watch(route.clone(), first, dice).await?;
+        self.read(&mut watching, WATCH_TIME).await;
+        self.calls.lock().streams.push(watching.record);
+        Some(())
+    }
+}
+
+fn draft(method: &str, request: &impl Message, user: &str) -> Draft {
+    (methods::named(method), request.encode_to_vec().into(), Some(user.to_owned()))
+}
+
+fn reads(store: &Store) -> Vec<Draft> {
+    let oldest = RangeRequest { revision: store.keys.compacted(), ..RangeRequest::all() };
+    let mut reads = vec![draft("Range", &oldest, ROOT)];
+    // For these methods, the empty request lists everything.
+    let lists = ["LeaseLeases", "Alarm", "AuthStatus", "UserList", "RoleList"];
+    reads.extend(lists.map(|method| draft(method, &(), ROOT)));
+    for &id in store.tables.leases.keys().take(ITEMS_MAX) {
+        reads.push(draft("LeaseTimeToLive", &LeaseTimeToLiveRequest { id, keys: true }, ROOT));
+    }
+    for Grant { user, role, permission } in store.tables.accounts.grants() {
+        reads.push(match (user, role, permission) {
+            (Some(user), _, Some((key, end, _))) => {
+                let [key, range_end] = [key, end].map(|it| it.as_bytes().to_vec().into());
+                let count = RangeRequest { key, range_end, count_only: true, ..Default::default() };
+                draft("Range", &count, &user)
+            }
+            (_, Some(role), _) => draft("RoleGet", &AuthRoleGetRequest { role }, ROOT),
+            (name, None, _) => {
+                draft("UserGet", &AuthUserGetRequest { name: name.unwrap_or_default() }, ROOT)
+            }
+        });
+    }
+    let mut seen = BTreeSet::new();
+    reads.retain(|(method, request, user)| {
+        seen.insert((method.name(), request.clone(), user.clone()))
+    });
+    reads
+}
+
+fn watch_of_history(store: &Store) -> Draft {
+    let RangeRequest { key, range_end, .. } = RangeRequest::all();
+    let start_revision = store.keys.compacted().max(1);
+    let create =
+        WatchCreateRequest { key, range_end, start_revision, prev_kv: true, ..Default::default() };
+    draft("Watch", &WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }, ROOT)
+}
