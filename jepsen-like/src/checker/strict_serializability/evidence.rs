@@ -9,7 +9,7 @@ use super::anchor::{Anchors, puts};
 use super::delivered_revisions::DeliveredRevisions;
 use super::{Findings, Statistics, violation};
 use crate::history::{
-    Applied, Blob, Event, History, KeyValue, KvEventKind, LeaseChange, LeaseId, OpId, Outcome,
+    Applied, Blob, Event, History, KeyValue, KvEventKind, LeaseChange, LeaseId, Micros, OpId, Outcome,
     Request, Response, ResponseOp, WatchRecord,
 };
 use crate::model::Change;
@@ -38,6 +38,8 @@ pub(super) struct Evidence<'h> {
     placed: HashMap<usize, i64>,
     /// Maps a revision to the lease whose expiry or revocation created it.
     leases: BTreeMap<i64, LeaseId>,
+    /// When a member applied each revision.
+    applied: BTreeMap<i64, Micros>,
 }
 
 impl<'h> Evidence<'h> {
@@ -64,6 +66,11 @@ impl<'h> Evidence<'h> {
 
     pub(super) fn writers(&self) -> impl Iterator<Item = (i64, usize)> {
         self.writers.iter().map(|(&revision, &index)| (revision, index))
+    }
+
+    /// `Micros::MAX` if no member has reported the revision.
+    pub(super) fn applied_at(&self, revision: i64) -> Micros {
+        self.applied.get(&revision).copied().unwrap_or(Micros::MAX)
     }
 
     /// The lease whose end created a revision, if this is proven.
@@ -114,6 +121,7 @@ impl<'h> Evidence<'h> {
     ) {
         let mut by_op: Option<HashMap<OpId, usize>> = None;
         for tap in makers(history) {
+            self.applied.insert(tap.revision, tap.time);
             let (Some(op), revision) = (tap.op, tap.revision) else { continue };
             let owner = anchors.owner(revision);
             let owner = owner.and_then(|index| anchors.operations.get(index));

@@ -1,8 +1,8 @@
 //! A backtracking search that assigns writes with unknown outcomes to the revisions whose writer is
 //! unknown.
 //!
-//! A write is a candidate for a revision if it was called before a client saw the revision, changes a key, and
-//! contradicts nothing that clients saw. The latest call is tried first, because most writes take effect soon after
+//! A write is a candidate for a revision if it was called before a member or a client saw the revision, changes a key,
+//! and contradicts nothing that clients saw. The latest call is tried first, because most writes take effect soon after
 //! their call. If a later response contradicts the model, the search returns to the last choice that affects the keys
 //! involved. A step limit bounds the running time.
 
@@ -181,6 +181,7 @@ impl<'a, 'h> Search<'a, 'h> {
         tried: Option<Choice>,
     ) -> Option<Choice> {
         let seen = self.anchors.sightings.reaching(revision).map_or(Micros::MAX, |step| step.time);
+        let seen = seen.min(self.evidence.applied_at(revision));
         let operation = match tried {
             None => self.pool.range(..=(seen, usize::MAX)).next_back(),
             Some(Choice::Operation(call, index)) => self.pool.range(..(call, index)).next_back(),
