@@ -9,8 +9,8 @@ use super::anchor::{Anchors, puts};
 use super::delivered_revisions::DeliveredRevisions;
 use super::{Findings, Statistics, violation};
 use crate::history::{
-    Applied, Blob, Event, History, KeyValue, KvEventKind, LeaseChange, LeaseId, Micros, OpId, Outcome,
-    Request, Response, ResponseOp, WatchRecord,
+    Applied, Blob, Event, History, KeyValue, KvEventKind, LeaseChange, LeaseId, Micros, OpId,
+    Outcome, Request, Response, ResponseOp, WatchRecord,
 };
 use crate::model::Change;
 
