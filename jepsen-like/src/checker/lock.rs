@@ -108,7 +108,8 @@ fn has_lost(hold: &Hold, by: i64, committed: &Committed<'_>) -> bool {
     let mut ends = deleted.map(|change| change.kv.mod_revision).filter(|at| *at <= by);
     ends.any(|at| match committed.writer(at) {
         Some(operation) => !matches!(operation.request, Request::Lock(_)),
-        None => committed.owner(at) == Some(Owner::Lease(hold.lease)),
+        // Another client may have moved the key to another lease.
+        None => matches!(committed.owner(at), Some(Owner::Lease(_))),
     })
 }
 
