@@ -9,19 +9,24 @@ use detcd_api::Error;
 use detcd_api::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
 use futures_util::future::join_all;
 use prost::Message;
-use prost_reflect::MethodDescriptor;
+use prost_reflect::{DynamicMessage, MethodDescriptor};
 use tonic::Status;
 
 use super::check::command_of;
-use super::generate::Generator;
+use super::generate::{Generator, draw_grant, usable_grants};
 use super::methods::{self, METHODS};
 use super::record::{self, decode};
 use super::{Call, Calls, Credential, Limits, Log, Token, wire};
 use crate::dice::Dice;
 use crate::history::{Info, InfoKind, OpId, Refusal, RefusalKind, Request};
+use crate::model::{Command, Requester, Store};
 use crate::workload::{Channel, End, Endpoints, Recorder, StopSign, WINDOW_BYTES, World, end_of};
 
 pub(super) const PATIENCE: Duration = Duration::from_millis(1_500);
+/// The number of drafts among which a caller looks for one that the model accepts.
+const DRAFTS_MAX: usize = 8;
+/// With fewer usable permissions than this, callers prefer to grant some.
+const GRANTS_MIN: usize = 3;
 const GROUPS_PER_SWEEP: u64 = 150;
 pub(super) const ROOT: &str = "root";
 
@@ -106,39 +111,57 @@ impl<W: World, L: Log> Caller<W, L> {
             }
         }
         loop {
-            // An alarm stops most writes, so it should end soon.
-            let has_alarm = self.log.look(|store| !store.tables.alarms.is_empty());
-            let method = match has_alarm && dice.percent(20) {
-                true => methods::named("Alarm"),
-                false => &METHODS[dice.weighted(weights)],
+            let method = match self.log.look(remedy).filter(|_| dice.percent(35)) {
+                Some(names) => methods::named(dice.pick::<&str>(names)),
+                None => &METHODS[dice.weighted(weights)],
             };
-            if let Some(draft) = self.draw_for(method, dice) {
+            if let Some(draft) = self.draw_for(method, None, dice) {
                 return draft;
             }
         }
     }
 
+    /// Most random requests are refused at the first check. So this usually looks for a request that the model
+    /// accepts, and often changes one of its fields. Draws the user, unless there is a `sender`. `None` if
+    /// the caller should try again.
     pub(super) fn draw_for(
         &self,
         method: &'static MethodDescriptor,
+        sender: Option<&str>,
         dice: &mut Dice,
     ) -> Option<Draft> {
-        let (mut request, user) = self.log.look(|store| {
-            let mut generator = Generator::new(store, dice);
-            (generator.request(method), generator.user())
-        });
+        let grant = self.log.look(|store| draw_grant(store, sender, dice));
         let is_for_all = ["KV", "Lease", "Watch"].contains(&method.parent_service().name());
-        let user = match dice.weighted(&[if is_for_all { 8 } else { 60 }, 10, 1]) {
+        let user = match dice.weighted(&[if is_for_all { 4 } else { 150 }, 15, 1]) {
+            _ if sender.is_some() => sender.map(String::from),
             0 => Some(ROOT.to_owned()),
-            1 => user,
+            1 => grant.user.clone().or_else(|| Some(ROOT.to_owned())),
             _ => None,
         };
+        let by = user.as_deref().map_or(Requester::Anonymous, Requester::user);
+        let draft = |dice: &mut Dice| {
+            self.log.look(|store| Generator::new(store, grant.clone(), dice).request(method))
+        };
+        let is_refused = |request: &DynamicMessage| {
+            let request = request.encode_to_vec().into();
+            self.log.refuses(&Command { method: method.name(), request, by: by.clone() })
+        };
+        let mut request = draft(dice);
+        if dice.percent(80) {
+            let others = std::iter::repeat_with(|| draft(dice));
+            let mut drafts = std::iter::once(request).chain(others).take(DRAFTS_MAX);
+            request = drafts.find(|it| !is_refused(it))?;
+            if dice.percent(35) {
+                self.log
+                    .look(|store| Generator::new(store, grant.clone(), dice).vary(&mut request));
+            }
+        }
         let is_admitted = self.limits.admit(method, &mut request);
         is_admitted.then(|| (method, request.encode_to_vec().into(), user))
     }
 
     fn any_user(&self, dice: &mut Dice) -> Option<String> {
-        self.log.look(|store| Generator::new(store, dice).user())
+        self.log.look(|store| draw_grant(store, None, dice).user)
     }
 
     pub(super) async fn connect(&self, member: usize, window: u32) -> Option<Route<W::Channel>> {
@@ -168,7 +191,7 @@ impl<W: World, L: Log> Caller<W, L> {
                 let tokens = &self.calls.lock().tokens;
                 tokens.get(dice.index(tokens.len())).cloned()
             }
-            false => self.usable_token(&user),
+            false => self.usable_token(&user).filter(|it| self.is_current(it) || dice.percent(15)),
         };
         match (known, password.filter(|_| is_enabled)) {
             (Some(token), _) => Credential::Token(token),
@@ -180,6 +203,14 @@ impl<W: World, L: Log> Caller<W, L> {
                 self.usable_token(&user).map_or(nobody, Credential::Token)
             }
         }
+    }
+
+    /// Whether no change of the accounts has revoked the token.
+    pub(super) fn is_current(&self, token: &Token) -> bool {
+        self.log.look(|store| match token.is_signed() {
+            true => store.tables.accounts.revision == token.auth_revision,
+            false => store.tables.accounts.accepts_token(&token.user, token.auth_revision),
+        })
     }
 
     /// The user's newest token, unless its last use was refused.
@@ -224,7 +255,8 @@ impl<W: World, L: Log> Caller<W, L> {
         if let ("Authenticate", Some(Ok(response))) = (method.name(), &call.answer) {
             let user = decode::<AuthenticateRequest>(&call.request).name;
             let text = decode::<AuthenticateResponse>(response).token;
-            recorded.tokens.push(Arc::new(Token { user, text, received: call.end }));
+            let auth_revision = self.log.look(|store| store.tables.accounts.revision);
+            recorded.tokens.push(Arc::new(Token { user, text, received: call.end, auth_revision }));
         }
         let has_succeeded = call.answer.as_ref().map(Result::is_ok);
         recorded.calls.push(call);
@@ -255,4 +287,13 @@ impl<W: World, L: Log> Caller<W, L> {
             None => recorder.info(op, Info::from(InfoKind::Timeout)),
         }
     }
+}
+
+/// The methods that end a state in which most calls are refused.
+pub(super) fn remedy(store: &Store) -> Option<&'static [&'static str]> {
+    if !store.tables.alarms.is_empty() {
+        return Some(&["Alarm"]);
+    }
+    let lacks_grants = store.tables.accounts.is_enabled && usable_grants(store).len() < GRANTS_MIN;
+    lacks_grants.then_some(&["RoleGrantPermission", "UserGrantRole", "UserAdd"])
 }

@@ -12,7 +12,7 @@ use tonic::{Code, Status};
 use super::record::decode;
 use super::{Call, Calls, Credential, Recorded, Timeline, check_watches};
 use crate::history::{Blob, Micros};
-use crate::model::{Answer, Command, Effect, Requester, Span, Store};
+use crate::model::{Accounts, Answer, Command, Effect, Requester, Span, Store};
 
 /// A member checks these against its own state, without a read index.
 const LOCAL_REFUSALS: [Error; 7] = [
@@ -196,7 +196,7 @@ impl<'a> Open<'a> {
         if let (Some(token), Requester::User { auth_revision, .. }) =
             (call.credential.token().filter(|token| token.is_signed()), &mut command.by)
         {
-            *auth_revision = timeline.at(token.received.committed).tables.accounts.revision;
+            *auth_revision = token.auth_revision;
         }
         is_judged.then(|| Self {
             call,
@@ -222,7 +222,7 @@ impl<'a> Open<'a> {
     ) -> bool {
         let (method, accounts) = (self.command.method, store.tables.accounts.clone());
         self.was_disabled |= !accounts.is_enabled;
-        self.was_valid |= is_valid(&self.call.credential, &accounts, timeline);
+        self.was_valid |= is_valid(&self.call.credential, &accounts);
         let is_known = self.was_valid || !accounts.is_enabled;
         if self.answer.is_ok() && is_known && CHECKED_EARLY.contains(&method) {
             let refusals = store.predict(&self.command).0.err().unwrap_or_default();
@@ -267,15 +267,9 @@ impl<'a> Open<'a> {
     }
 }
 
-pub(super) fn is_valid(
-    credential: &Credential,
-    accounts: &crate::model::Accounts,
-    timeline: &Timeline,
-) -> bool {
-    credential.token().is_none_or(|token| {
-        let issued = timeline.at(token.received.committed).tables.accounts.revision;
-        token.is_signed() || accounts.accepts_token(&token.user, issued)
-    })
+pub(super) fn is_valid(credential: &Credential, accounts: &Accounts) -> bool {
+    let token = credential.token();
+    token.is_none_or(|it| it.is_signed() || accounts.accepts_token(&it.user, it.auth_revision))
 }
 
 fn compare(right: &Answer, given: Result<&[u8], &Status>, method: &str) -> Result<(), String> {

@@ -107,7 +107,7 @@ impl<'a> Checker<'a> {
             let accounts = &moment.tables.accounts;
             accounts.is_enabled == is_enabled
                 && self.may_read(request, moment)
-                && (!is_enabled || is_valid(&self.stream.credential, accounts, self.timeline))
+                && (!is_enabled || is_valid(&self.stream.credential, accounts))
         })
     }
 

@@ -29,7 +29,35 @@ const FOCUS_CHANGES: usize = 100;
 
 /// Draws a request that suits the state of `store`.
 pub fn draw_request(method: &MethodDescriptor, store: &Store, dice: &mut Dice) -> DynamicMessage {
-    Generator::new(store, dice).request(method)
+    let grant = draw_grant(store, None, dice);
+    Generator::new(store, grant, dice).request(method)
+}
+
+/// The permissions of users who can log in, except root's.
+pub(super) fn usable_grants(store: &Store) -> Vec<Grant> {
+    let accounts = &store.tables.accounts;
+    let can_log_in = |user: &str| user != "root" && accounts.password(user).is_some();
+    let mut grants = accounts.grants();
+    grants.retain(|it| it.permission.is_some() && it.user.as_deref().is_some_and(can_log_in));
+    grants
+}
+
+/// Draws the permission for a focus. Takes one of `user`, if that user has any.
+pub(super) fn draw_grant(store: &Store, user: Option<&str>, dice: &mut Dice) -> Grant {
+    let mut usable = usable_grants(store);
+    if usable.iter().any(|it| it.user.as_deref() == user) {
+        usable.retain(|it| it.user.as_deref() == user);
+    }
+    let grant = match dice.weighted(&[50, 35, 15]) {
+        // For a while, all callers meet on this permission.
+        0 => usable.get(store.keys.changes().len() / FOCUS_CHANGES % usable.len().max(1)),
+        1 => usable.get(dice.index(usable.len())),
+        _ => None,
+    };
+    grant.cloned().unwrap_or_else(|| {
+        let all = store.tables.accounts.grants();
+        all.get(dice.index(all.len())).cloned().unwrap_or_default()
+    })
 }
 
 pub(super) struct Generator<'a> {
@@ -41,30 +69,45 @@ pub(super) struct Generator<'a> {
 }
 
 impl<'a> Generator<'a> {
-    pub(super) fn new(store: &'a Store, dice: &'a mut Dice) -> Self {
-        let grants = store.tables.accounts.grants();
-        let is_complete = |it: &&Grant| it.user.is_some() && it.permission.is_some();
-        let complete = Vec::from_iter(grants.iter().filter(is_complete));
-        let grant = match dice.weighted(&[35, 35, 30]) {
-            // For a while, all callers meet on this permission.
-            0 => complete.get(store.keys.changes().len() / FOCUS_CHANGES % complete.len().max(1)),
-            1 => complete.get(dice.index(complete.len())),
-            _ => None,
-        };
-        let grant = grant.copied().or_else(|| grants.get(dice.index(grants.len())));
-        let grant = grant.cloned().unwrap_or_default();
+    pub(super) fn new(store: &'a Store, grant: Grant, dice: &'a mut Dice) -> Self {
         let mut generator = Self { store, dice, kv: KeyValue::default(), grant };
         generator.move_focus();
         generator
     }
 
-    /// The user whose permission is in focus.
-    pub(super) fn user(&self) -> Option<String> {
-        self.grant.user.clone()
-    }
-
     pub(super) fn request(&mut self, method: &MethodDescriptor) -> DynamicMessage {
         self.message(&method.input(), 0)
+    }
+
+    /// Sets or clears one field at any depth.
+    pub(super) fn vary(&mut self, message: &mut DynamicMessage) {
+        let fields = Vec::from_iter(message.descriptor().fields());
+        let inner = message.fields_mut().flat_map(|(_, value)| match value {
+            Value::List(values) => values.as_mut_slice(),
+            value => std::slice::from_mut(value),
+        });
+        let mut inner = Vec::from_iter(inner.filter_map(Value::as_message_mut));
+        if !inner.is_empty() && self.dice.percent(90) {
+            let place = self.dice.index(inner.len());
+            return self.vary(inner[place]);
+        }
+        let Some(field) = fields.get(self.dice.index(fields.len())) else { return };
+        if message.has_field(field) && self.dice.percent(40) {
+            message.clear_field(field);
+        } else {
+            message.set_field(field, self.content(field, 1));
+        }
+        if message.descriptor().name() == "Compare" {
+            align_target(message);
+        }
+    }
+
+    fn content(&mut self, field: &FieldDescriptor, depth: u64) -> Value {
+        if field.is_list() {
+            Value::List(self.list(field, depth))
+        } else {
+            self.value(field, depth)
+        }
     }
 
     fn move_focus(&mut self) {
@@ -112,11 +155,7 @@ impl<'a> Generator<'a> {
                 _ => density,
             };
             if self.dice.percent(percent) {
-                let value = match field.is_list() {
-                    true => Value::List(self.list(&field, depth)),
-                    false => self.value(&field, depth),
-                };
-                message.set_field(&field, value);
+                message.set_field(&field, self.content(&field, depth));
             }
         }
         if kind.name() == "Compare" && self.dice.percent(90) {

@@ -52,6 +52,9 @@ pub trait Log: Clone + Send + Sync + 'static {
     /// Shows the model after the last entry.
     fn look<T>(&self, look: impl FnOnce(&Store) -> T) -> T;
 
+    /// Whether the model would refuse the command after the last entry.
+    fn refuses(&self, command: &Command) -> bool;
+
     /// Reports a successful call, before its last position is taken.
     fn succeeded(&self, _command: Command, _response: &[u8]) {}
 }
@@ -68,6 +71,8 @@ struct Token {
     user: String,
     text: String,
     received: Position,
+    /// The model's when the token arrived.
+    auth_revision: u64,
 }
 
 impl Token {

@@ -32,6 +32,10 @@ impl Log for OwnLog {
         look(self.lock().store())
     }
 
+    fn refuses(&self, command: &Command) -> bool {
+        self.lock().refuses(command)
+    }
+
     fn succeeded(&self, command: Command, response: &[u8]) {
         let mut timeline = self.lock();
         let revision = match command.method {

@@ -14,7 +14,7 @@ use crate::dice::Dice;
 use crate::model::{Grant, Store};
 use crate::workload::{WINDOW_BYTES, World};
 
-/// A sweep reads at most this many leases, and tries at most this many tokens.
+/// A sweep reads at most this many leases, and tries at most this many revoked tokens.
 const ITEMS_MAX: usize = 12;
 const WATCH_TIME: Duration = Duration::from_millis(120);
 
@@ -30,9 +30,11 @@ impl<W: World, L: Log> Caller<W, L> {
 
     /// Stops at the first call without an answer.
     pub(super) async fn sweep(&self, route: &Route<W::Channel>, dice: &mut Dice) -> Option<()> {
-        let (method, request, _) = draft("Range", &RangeRequest::key("a"), ROOT);
-        let tokens = Vec::from_iter(self.calls.lock().tokens.iter().rev().take(ITEMS_MAX).cloned());
-        for token in tokens {
+        // Every user may ask for the status, so no other refusal hides a token that is still accepted.
+        let (method, request, _) = draft("Status", &(), ROOT);
+        let mut tokens = self.calls.lock().tokens.clone();
+        tokens.retain(|token| !token.is_signed() && !self.is_current(token));
+        for token in tokens.into_iter().rev().take(ITEMS_MAX) {
             let credential = Credential::Token(token);
             self.send(route, method, request.clone(), credential, self.patience()).await?;
         }

@@ -61,6 +61,10 @@ impl Timeline {
         self.entries.push(entry);
     }
 
+    pub fn refuses(&mut self, command: &Command) -> bool {
+        self.store.predict(command).0.is_err()
+    }
+
     /// The states that were current at some time in this period.
     pub fn during(&self, period: Range<Micros>) -> &[Moment] {
         let place = |time| self.entries.partition_point(|entry| entry.time <= time);

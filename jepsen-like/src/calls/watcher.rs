@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::Streaming;
 
-use super::caller::{Caller, Draft, Route};
+use super::caller::{Caller, Draft, Route, remedy};
 use super::record::decode;
 use super::{Log, WatchMessage, WatchStream, methods, wire};
 use crate::dice::Dice;
@@ -30,19 +30,22 @@ impl<W: World, L: Log> Caller<W, L> {
         let mut dice = self.machine.dice(&name);
         while !stop.is_raised() {
             self.machine.sleep(dice.around(pace)).await;
-            self.stream(pace, &stop, &mut dice).await;
+            // Until users have permissions, only root could watch, and a stream lasts for much of the run.
+            if self.log.look(remedy).is_none() || dice.percent(3) {
+                self.stream(pace, &stop, &mut dice).await;
+            }
         }
     }
 
     async fn stream(&self, pace: Duration, stop: &StopSign, dice: &mut Dice) -> Option<()> {
         let (member, window) = (self.members.pick(dice), *dice.pick(&[WINDOW_BYTES, 2_000]));
         let route = self.connect(member, window).await?;
-        let mut watch = self.open_watch(route, self.draw_watch_request(dice, true), dice).await?;
+        let mut watch = self.open_watch(route, self.draw_watch_request(None, dice), dice).await?;
         for _ in 0..dice.between(1..=40) {
             match dice.weighted(&[30, 60, 10]) {
                 _ if stop.is_raised() => break,
                 0 => {
-                    let (_, request, _) = self.draw_watch_request(dice, false);
+                    let (_, request, _) = self.draw_watch_request(Some(&watch.record), dice);
                     let sent = WatchMessage::Sent(decode(&request));
                     watch.record.messages.push((self.log.position(member), sent));
                     // The responses show why the stream has ended.
@@ -94,14 +97,15 @@ impl<W: World, L: Log> Caller<W, L> {
         }
     }
 
-    fn draw_watch_request(&self, dice: &mut Dice, must_create: bool) -> Draft {
-        let method = methods::named("Watch");
+    /// Without a `stream`, the request creates a watcher.
+    fn draw_watch_request(&self, stream: Option<&WatchStream>, dice: &mut Dice) -> Draft {
+        let (method, user) = (methods::named("Watch"), stream.and_then(|it| it.credential.user()));
         loop {
-            let draft = self.draw_for(method, dice).expect("every watch request is admitted");
+            let Some(draft) = self.draw_for(method, user, dice) else { continue };
             match decode::<WatchRequest>(&draft.1).request_union {
                 Some(RequestUnion::CreateRequest(create)) if create.watch_id == WHOLE_STREAM => {}
                 Some(RequestUnion::CreateRequest(_)) => return draft,
-                _ if must_create => {}
+                _ if stream.is_none() => {}
                 _ => return draft,
             }
         }

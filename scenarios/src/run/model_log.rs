@@ -59,6 +59,10 @@ impl Log for ModelLog {
     fn look<T>(&self, look: impl FnOnce(&Store) -> T) -> T {
         self.timeline(|timeline| look(timeline.store()))
     }
+
+    fn refuses(&self, command: &Command) -> bool {
+        self.state.lock().0.refuses(command)
+    }
 }
 
 /// Whether to find the password behind each hash, which is slow.

@@ -45,7 +45,7 @@ const FOCUSES: [(Focus, u64); 21] = [
     (Draft::membership, 4),
     (Draft::founders, 2),
     (Draft::backups, 8),
-    (Draft::calls, 50),
+    (Draft::calls, 42),
     (Draft::maintenance, 4),
     (Draft::audit, 2),
     (Draft::takeover, 6),
@@ -130,7 +130,7 @@ impl Draft {
     fn calls(&mut self) {
         self.cluster.members = *self.dice.pick(&[1, 1, 3]);
         self.cluster.add(Actor::Callers);
-        self.workload.users = *self.dice.pick(&[0, 1, 2, 2]);
+        self.workload.users = *self.dice.pick(&[0, 1, 1, 2, 2]);
         let (cluster, workload) = (self.cluster.clone(), self.workload.clone());
         (self.cluster, self.workload) = short::add_features(&self.streams, cluster, workload, 30);
         if self.cluster.members == 1 && !self.cluster.json && self.dice.percent(20) {

@@ -14,10 +14,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use detcd_api::Error;
-use detcd_api::etcdserverpb::AlarmType;
+use detcd_api::authpb::permission::Type::Read;
+use detcd_api::etcdserverpb::watch_request::RequestUnion;
+use detcd_api::etcdserverpb::{AlarmType, WatchRequest};
 use prost::Message;
 
 pub use self::accounts::{Accounts, Grant};
+use self::key_requests::blob;
 pub(crate) use self::reply::Answer;
 use self::reply::{any, refuse};
 use super::{Change, State};
@@ -143,6 +146,7 @@ impl Store {
             "LeaseKeepAlive" => self.lease_keep_alive(command),
             "LeaseTimeToLive" => self.lease_time_to_live(command),
             "LeaseLeases" => self.lease_leases(command),
+            "Watch" => self.watch(command),
             "AuthStatus" => accounts.status(),
             "Authenticate" => accounts.authenticate(command),
             "UserGet" => accounts.user_get(command),
@@ -161,6 +165,14 @@ impl Store {
             }
             _ => Ok(any()),
         }
+    }
+
+    /// Knows only the permission. The checker of watch streams judges the rest.
+    fn watch(&self, command: &Command) -> Answer {
+        let WatchRequest { request_union } = command.request();
+        let Some(RequestUnion::CreateRequest(create)) = request_union else { return Ok(any()) };
+        let (key, end) = (blob(&create.key), blob(&create.range_end));
+        refuse([self.tables.accounts.needs(&command.by, Read, &key, &end)]).map(|()| any())
     }
 
     pub(crate) fn changes_accounts(method: &str) -> bool {

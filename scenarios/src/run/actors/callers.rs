@@ -18,7 +18,7 @@ use crate::workload::{ClientSetup, Machine, Tasks};
 /// The callers of a run send about this many groups of calls together, however long the run is.
 const GROUPS: u32 = 200;
 /// Calls are cheaper without replication.
-const GROUPS_OF_ONE_MEMBER: u32 = 400;
+const GROUPS_OF_ONE_MEMBER: u32 = 700;
 /// Without faults, fast machines answer within this time. It is shorter than a heartbeat and than most timers.
 const LATENCY_MAX: Duration = Duration::from_millis(90);
 /// After the first election, members publish their names and agree on a version.
@@ -56,8 +56,9 @@ impl Callers {
             limits,
             certificate: cluster.certifies_clients().then_some(CERTIFICATE_USER),
         };
-        let count = 1 + dice.below(3) as u32;
-        let groups = if cluster.members == 1 { GROUPS_OF_ONE_MEMBER } else { GROUPS };
+        let (groups, least) =
+            if cluster.members == 1 { (GROUPS_OF_ONE_MEMBER, 2) } else { (GROUPS, 1) };
+        let count = least + dice.below(3) as u32;
         let pace = plan.duration * count / groups;
         for number in 0..count {
             let calling = caller.clone().call(format!("caller {number}"), pace, tasks.stop.clone());
