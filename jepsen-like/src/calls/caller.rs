@@ -9,24 +9,17 @@ use detcd_api::Error;
 use detcd_api::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
 use futures_util::future::join_all;
 use prost::Message;
-use prost_reflect::{DynamicMessage, MethodDescriptor};
+use prost_reflect::MethodDescriptor;
 use tonic::Status;
 
 use super::check::command_of;
-use super::generate::{Generator, draw_grant, usable_grants};
-use super::methods::{self, METHODS};
 use super::record::{self, decode};
-use super::{Call, Calls, Credential, Limits, Log, Token, wire};
+use super::{Call, Calls, Credential, Limits, Log, Token, methods, wire};
 use crate::dice::Dice;
 use crate::history::{Info, InfoKind, OpId, Refusal, RefusalKind, Request};
-use crate::model::{Command, Requester, Store};
 use crate::workload::{Channel, End, Endpoints, Recorder, StopSign, WINDOW_BYTES, World, end_of};
 
 pub(super) const PATIENCE: Duration = Duration::from_millis(1_500);
-/// The number of drafts among which a caller looks for one that the model accepts.
-const DRAFTS_MAX: usize = 8;
-/// With fewer usable permissions than this, callers prefer to grant some.
-const GRANTS_MIN: usize = 3;
 const GROUPS_PER_SWEEP: u64 = 150;
 pub(super) const ROOT: &str = "root";
 
@@ -48,9 +41,6 @@ pub(super) struct Route<C> {
     pub(super) member: usize,
     pub(super) channel: C,
 }
-
-/// A method, its encoded request, and the user who should send it.
-pub(super) type Draft = (&'static MethodDescriptor, Bytes, Option<String>);
 
 impl<W: World, L: Log> Caller<W, L> {
     /// Sends calls until `stop` is raised. `pace` is the mean pause between two groups of calls.
@@ -79,89 +69,6 @@ impl<W: World, L: Log> Caller<W, L> {
                 channels.remove(&member);
             }
         }
-    }
-
-    /// Each run has its own favourite services and methods, and omits some others.
-    pub(super) fn weights(&self) -> Vec<u64> {
-        let mut dice = self.machine.dice("weights of methods");
-        let weight = |method: &MethodDescriptor| {
-            let usual = match (method.parent_service().name(), method.name()) {
-                (_, "Watch" | "Observe") => 0,
-                (_, "Put" | "Txn" | "Range") => 40,
-                (_, "RoleGrantPermission" | "DeleteRange" | "RangeStream") => 16,
-                (_, "Compact" | "UserGrantRole" | "UserAdd" | "RoleAdd" | "AuthEnable") => 6,
-                ("Lease", _) => 6,
-                ("Auth", _) | (_, "Alarm") => 3,
-                _ => 1,
-            };
-            let of_service = *self.machine.dice(method.parent_service().name()).pick(&[1, 1, 4]);
-            usual * of_service * dice.pick(&[0, 1, 1, 1, 1, 4]) + u64::from(method.name() == "Put")
-        };
-        METHODS.iter().map(weight).collect()
-    }
-
-    pub(super) fn draw(&self, weights: &[u64], dice: &mut Dice) -> Draft {
-        if dice.percent(20) {
-            // The repetition of an older call often reverses a later one.
-            let (recorded, span) = (self.calls.lock(), *dice.pick(&[6, 6, 60]));
-            let earlier = recorded.calls.iter().rev().nth(dice.index(span));
-            if let Some(call) = earlier {
-                let user = call.credential.user().filter(|_| dice.percent(50)).map(String::from);
-                return (call.method, call.request.clone(), user.or_else(|| self.any_user(dice)));
-            }
-        }
-        loop {
-            let method = match self.log.look(remedy).filter(|_| dice.percent(35)) {
-                Some(names) => methods::named(dice.pick::<&str>(names)),
-                None => &METHODS[dice.weighted(weights)],
-            };
-            if let Some(draft) = self.draw_for(method, None, dice) {
-                return draft;
-            }
-        }
-    }
-
-    /// Most random requests are refused at the first check. So this usually looks for a request that the model
-    /// accepts, and often changes one of its fields. Draws the user, unless there is a `sender`. `None` if
-    /// the caller should try again.
-    pub(super) fn draw_for(
-        &self,
-        method: &'static MethodDescriptor,
-        sender: Option<&str>,
-        dice: &mut Dice,
-    ) -> Option<Draft> {
-        let grant = self.log.look(|store| draw_grant(store, sender, dice));
-        let is_for_all = ["KV", "Lease", "Watch"].contains(&method.parent_service().name());
-        let user = match dice.weighted(&[if is_for_all { 4 } else { 150 }, 15, 1]) {
-            _ if sender.is_some() => sender.map(String::from),
-            0 => Some(ROOT.to_owned()),
-            1 => grant.user.clone().or_else(|| Some(ROOT.to_owned())),
-            _ => None,
-        };
-        let by = user.as_deref().map_or(Requester::Anonymous, Requester::user);
-        let draft = |dice: &mut Dice| {
-            self.log.look(|store| Generator::new(store, grant.clone(), dice).request(method))
-        };
-        let is_refused = |request: &DynamicMessage| {
-            let request = request.encode_to_vec().into();
-            self.log.refuses(&Command { method: method.name(), request, by: by.clone() })
-        };
-        let mut request = draft(dice);
-        if dice.percent(80) {
-            let others = std::iter::repeat_with(|| draft(dice));
-            let mut drafts = std::iter::once(request).chain(others).take(DRAFTS_MAX);
-            request = drafts.find(|it| !is_refused(it))?;
-            if dice.percent(35) {
-                self.log
-                    .look(|store| Generator::new(store, grant.clone(), dice).vary(&mut request));
-            }
-        }
-        let is_admitted = self.limits.admit(method, &mut request);
-        is_admitted.then(|| (method, request.encode_to_vec().into(), user))
-    }
-
-    fn any_user(&self, dice: &mut Dice) -> Option<String> {
-        self.log.look(|store| draw_grant(store, None, dice).user)
     }
 
     pub(super) async fn connect(&self, member: usize, window: u32) -> Option<Route<W::Channel>> {
@@ -287,13 +194,4 @@ impl<W: World, L: Log> Caller<W, L> {
             None => recorder.info(op, Info::from(InfoKind::Timeout)),
         }
     }
-}
-
-/// The methods that end a state in which most calls are refused.
-pub(super) fn remedy(store: &Store) -> Option<&'static [&'static str]> {
-    if !store.tables.alarms.is_empty() {
-        return Some(&["Alarm"]);
-    }
-    let lacks_grants = store.tables.accounts.is_enabled && usable_grants(store).len() < GRANTS_MIN;
-    lacks_grants.then_some(&["RoleGrantPermission", "UserGrantRole", "UserAdd"])
 }

@@ -79,8 +79,8 @@ impl<'a> Generator<'a> {
         self.message(&method.input(), 0)
     }
 
-    /// Sets or clears one field at any depth.
-    pub(super) fn vary(&mut self, message: &mut DynamicMessage) {
+    /// Sets or clears one field at any depth, and returns its name.
+    pub(super) fn vary(&mut self, message: &mut DynamicMessage) -> String {
         let fields = Vec::from_iter(message.descriptor().fields());
         let inner = message.fields_mut().flat_map(|(_, value)| match value {
             Value::List(values) => values.as_mut_slice(),
@@ -91,7 +91,7 @@ impl<'a> Generator<'a> {
             let place = self.dice.index(inner.len());
             return self.vary(inner[place]);
         }
-        let Some(field) = fields.get(self.dice.index(fields.len())) else { return };
+        let Some(field) = fields.get(self.dice.index(fields.len())) else { return String::new() };
         if message.has_field(field) && self.dice.percent(40) {
             message.clear_field(field);
         } else {
@@ -100,6 +100,7 @@ impl<'a> Generator<'a> {
         if message.descriptor().name() == "Compare" {
             align_target(message);
         }
+        field.full_name().to_owned()
     }
 
     fn content(&mut self, field: &FieldDescriptor, depth: u64) -> Value {

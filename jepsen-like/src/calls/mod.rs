@@ -7,6 +7,7 @@
 mod caller;
 mod check;
 mod check_watches;
+mod choose;
 mod generate;
 mod limits;
 pub mod methods;
@@ -19,9 +20,11 @@ mod timeline;
 mod watcher;
 mod wire;
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
+use detcd_api::Error;
 use detcd_api::etcdserverpb::{WatchRequest, WatchResponse};
 use prost_reflect::MethodDescriptor;
 use tonic::Status;
@@ -45,6 +48,12 @@ pub struct Position {
     pub committed: u64,
 }
 
+/// Whether a command changes the state, or why it is refused.
+pub type Prediction = Result<bool, Error>;
+
+/// A method, the changed field of its request, and the prediction with the text of an error.
+type Variation = (&'static str, String, Result<bool, &'static str>);
+
 /// The committed log of a running cluster.
 pub trait Log: Clone + Send + Sync + 'static {
     fn position(&self, member: usize) -> Position;
@@ -52,8 +61,8 @@ pub trait Log: Clone + Send + Sync + 'static {
     /// Shows the model after the last entry.
     fn look<T>(&self, look: impl FnOnce(&Store) -> T) -> T;
 
-    /// Whether the model would refuse the command after the last entry.
-    fn refuses(&self, command: &Command) -> bool;
+    /// What the command would do after the last entry.
+    fn predict(&self, command: &Command) -> Prediction;
 
     /// Reports a successful call, before its last position is taken.
     fn succeeded(&self, _command: Command, _response: &[u8]) {}
@@ -136,6 +145,8 @@ struct Recorded {
     streams: Vec<WatchStream>,
     /// Old tokens stay, because the store must refuse them.
     tokens: Vec<Arc<Token>>,
+    /// How often callers have chosen each.
+    variations: BTreeMap<Variation, u64>,
 }
 
 impl Calls {

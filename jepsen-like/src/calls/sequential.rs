@@ -9,7 +9,7 @@ use prost_reflect::MethodDescriptor;
 
 use super::caller::Caller;
 use super::record::decode;
-use super::{Calls, Entry, Limits, Log, Options, Position, Problem, Timeline, check};
+use super::{Calls, Entry, Limits, Log, Options, Position, Prediction, Problem, Timeline, check};
 use crate::model::{Command, Span, Store};
 use crate::workload::{Endpoints, Recorder, WINDOW_BYTES, World};
 
@@ -32,8 +32,8 @@ impl Log for OwnLog {
         look(self.lock().store())
     }
 
-    fn refuses(&self, command: &Command) -> bool {
-        self.lock().refuses(command)
+    fn predict(&self, command: &Command) -> Prediction {
+        self.lock().predict(command)
     }
 
     fn succeeded(&self, command: Command, response: &[u8]) {

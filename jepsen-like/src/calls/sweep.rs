@@ -8,7 +8,8 @@ use detcd_api::etcdserverpb::*;
 use futures_util::future::join_all;
 use prost::Message;
 
-use super::caller::{Caller, Draft, ROOT, Route};
+use super::caller::{Caller, ROOT, Route};
+use super::choose::Draft;
 use super::{Credential, Log, methods};
 use crate::dice::Dice;
 use crate::model::{Grant, Store};

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use super::Prediction;
 use crate::history::Micros;
 use crate::model::{Command, Store, Tables};
 
@@ -61,8 +62,9 @@ impl Timeline {
         self.entries.push(entry);
     }
 
-    pub fn refuses(&mut self, command: &Command) -> bool {
-        self.store.predict(command).0.is_err()
+    pub fn predict(&mut self, command: &Command) -> Prediction {
+        let (answer, effect) = self.store.predict(command);
+        answer.map(|_| effect.is_some()).map_err(|reasons| reasons[0])
     }
 
     /// The states that were current at some time in this period.

@@ -9,7 +9,8 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::Streaming;
 
-use super::caller::{Caller, Draft, Route, remedy};
+use super::caller::{Caller, Route};
+use super::choose::{Draft, remedy};
 use super::record::decode;
 use super::{Log, WatchMessage, WatchStream, methods, wire};
 use crate::dice::Dice;

@@ -5,7 +5,7 @@ use detcd_api::authpb::UserAddOptions;
 use detcd_api::etcdserverpb::*;
 use detcd_api::peer::{self, auth_command, command, requester};
 use detcd_node::observer::Observation;
-use jepsen_like::calls::{Entry, Log, PASSWORDS, Position, Timeline};
+use jepsen_like::calls::{Entry, Log, PASSWORDS, Position, Prediction, Timeline};
 use jepsen_like::model::{Command, Requester, Store};
 use prost::Message;
 use sim::cluster::PROXY;
@@ -60,8 +60,8 @@ impl Log for ModelLog {
         self.timeline(|timeline| look(timeline.store()))
     }
 
-    fn refuses(&self, command: &Command) -> bool {
-        self.state.lock().0.refuses(command)
+    fn predict(&self, command: &Command) -> Prediction {
+        self.state.lock().0.predict(command)
     }
 }
 
