@@ -5,7 +5,7 @@
 //!
 //! This technique is known as swarm testing. The `run` module executes the plans.
 //!
-//! Most seeds get a focused plan with one focus. Many get a short plan that mixes features, and a few get a long plan,
+//! Most seeds get a focused plan with one focus. Some get a short plan that mixes features, and a few get a long plan,
 //! for the states that only load and time produce. Others get a plan with accidents of volumes.
 
 mod accidents;
@@ -53,10 +53,10 @@ const CLOCK_OFFSETS: [Duration; 4] = [
     Duration::from_secs(600),
 ];
 
-/// The weights of focused, short and long plans. A short plan costs about four focused ones, and a long plan fifteen.
-const WEIGHTS: [u64; 3] = [145, 54, 1];
+/// The weights of focused, short and long plans. A short plan costs about five focused ones, and a long plan fifteen.
+const WEIGHTS: [u64; 3] = [250, 49, 1];
 /// The share of the seeds whose plans have accidents of volumes. The weights above divide the other seeds.
-const ACCIDENTS_PERCENT: u64 = 15;
+const ACCIDENTS_PERCENT: u64 = 10;
 /// The steps that long plans draw follow each other this many times faster in the other plans.
 const SPEED_UP: u32 = 2;
 

@@ -20,6 +20,7 @@ use crate::history::{Info, InfoKind, OpId, Refusal, RefusalKind, Request};
 use crate::workload::{Channel, End, Endpoints, Recorder, StopSign, WINDOW_BYTES, World, end_of};
 
 pub(super) const PATIENCE: Duration = Duration::from_millis(1_500);
+const SHORT_PATIENCE: Duration = Duration::from_millis(250);
 const GROUPS_PER_SWEEP: u64 = 150;
 pub(super) const ROOT: &str = "root";
 
@@ -62,7 +63,12 @@ impl<W: World, L: Log> Caller<W, L> {
             for _ in 0..*dice.pick(&[1, 1, 1, 1, 1, 1, 2, 2, 3, 8]) {
                 let (method, request, user) = self.draw(&weights, &mut dice);
                 let credential = self.credential(&route, user, &mut dice).await;
-                let patience = if dice.percent(4) { dice.millis(0..=6) } else { self.patience() };
+                // A caller that always waited long would send few calls during a fault.
+                let patience = match dice.weighted(&[4, 76, 20]) {
+                    0 => dice.millis(0..=6),
+                    1 => SHORT_PATIENCE + self.machine.slack(),
+                    _ => self.patience(),
+                };
                 group.push(self.send(&route, method, request, credential, patience));
             }
             if join_all(group).await.iter().all(Option::is_none) {
@@ -163,7 +169,8 @@ impl<W: World, L: Log> Caller<W, L> {
             let user = decode::<AuthenticateRequest>(&call.request).name;
             let text = decode::<AuthenticateResponse>(response).token;
             let auth_revision = self.log.look(|store| store.tables.accounts.revision);
-            recorded.tokens.push(Arc::new(Token { user, text, received: call.end, auth_revision }));
+            let token = Token { user, text, requested: begin, received: call.end, auth_revision };
+            recorded.tokens.push(Arc::new(token));
         }
         let has_succeeded = call.answer.as_ref().map(Result::is_ok);
         recorded.calls.push(call);

@@ -10,7 +10,7 @@ use prost_reflect::{DynamicMessage, MessageDescriptor};
 use tonic::{Code, Status};
 
 use super::record::decode;
-use super::{Call, Calls, Credential, Recorded, Timeline, check_watches};
+use super::{Call, Calls, Credential, Timeline, check_tokens, check_watches};
 use crate::history::{Blob, Micros};
 use crate::model::{Accounts, Answer, Command, Effect, Requester, Span, Store};
 
@@ -26,8 +26,6 @@ const LOCAL_REFUSALS: [Error; 7] = [
 ];
 /// The permission for these is checked in an earlier state than the one that answers.
 const CHECKED_EARLY: [&str; 4] = ["LeaseGrant", "LeaseKeepAlive", "LeaseTimeToLive", "Alarm"];
-/// A member may notice the expiry of a token this much later.
-const EXPIRY_MARGIN: Micros = 300_000;
 /// In seconds. A member raises a lower TTL to its minimum, which is at most this.
 const TTL_MIN_MAX: i64 = 10;
 
@@ -41,6 +39,8 @@ pub struct Options {
     pub has_quota: bool,
     /// How long a simple token may be idle. A signed token is valid for twice this time.
     pub token_ttl: Option<Micros>,
+    /// Until this time, no member has forgotten its simple tokens through a restart or a snapshot.
+    pub tokens_kept_until: Micros,
     /// Whether the members' clocks keep their rate and never jump.
     pub has_true_clocks: bool,
     /// Whether the cluster has only one member, so that a proxy cannot turn to one that lags.
@@ -63,7 +63,8 @@ pub fn check(timeline: &Timeline, calls: &Calls, options: &Options) -> Option<Pr
     problems.extend(check_answers(timeline, &recorded.calls, options));
     for call in &recorded.calls {
         let checked = check_header(timeline, call)
-            .and_then(|()| check_token_age(timeline, &recorded, call, options))
+            .and_then(|()| check_tokens::check_age(timeline, &recorded, call, options))
+            .and_then(|()| check_tokens::check_refusal(timeline, call, options))
             .and_then(|()| check_own_writes(timeline, &recorded.calls, call, options))
             .and_then(|()| check_service(call, options));
         problems.extend(checked.err().map(|summary| problem(call, summary, "")));
@@ -324,7 +325,7 @@ fn is_linearizable(call: &Call) -> bool {
 }
 
 /// The revision in the header of a response for keys.
-fn revision_of_keys(call: &Call) -> Option<i64> {
+pub(super) fn revision_of_keys(call: &Call) -> Option<i64> {
     let is_for_keys = ["Range", "Put", "DeleteRange", "Txn"].contains(&call.method.name());
     header(call).filter(|_| is_for_keys).map(|header| header.revision)
 }
@@ -386,40 +387,6 @@ fn has_written(call: &Call) -> bool {
         "Txn" => writes(&decode(response)),
         method => method == "Put",
     }
-}
-
-fn check_token_age(
-    timeline: &Timeline,
-    recorded: &Recorded,
-    call: &Call,
-    options: &Options,
-) -> Result<(), String> {
-    let Some((token, ttl)) = call.credential.token().zip(options.token_ttl) else { return Ok(()) };
-    let is_enabled = || {
-        let moments = timeline.between(call.begin.local, call.end.committed);
-        moments.iter().all(|it| it.tables.accounts.is_enabled)
-    };
-    let is_older = |age: Micros, since: Micros| call.begin.time > since + age + EXPIRY_MARGIN;
-    let is_expired = || {
-        if token.is_signed() {
-            return options.has_true_clocks && is_older(2 * ttl, token.received.time);
-        }
-        // A restart makes a simple token new again.
-        let is_used_by = |other: &Credential| other.token().is_some_and(|it| it.text == token.text);
-        let mut others = recorded.calls.iter().filter(|it| !std::ptr::eq(*it, call));
-        call.end.time < options.healthy.end
-            && is_older(ttl, token.received.time)
-            && !recorded.streams.iter().any(|stream| is_used_by(&stream.credential))
-            && !others.any(|it| {
-                it.begin.time <= call.end.time
-                    && !is_older(ttl, it.end.time)
-                    && is_used_by(&it.credential)
-            })
-    };
-    if revision_of_keys(call).is_some() && is_expired() && is_enabled() {
-        return Err("succeeds with an expired token".to_owned());
-    }
-    Ok(())
 }
 
 /// Timers and retries hide a lost wake-up: the answer is still right, but late.

@@ -6,6 +6,7 @@
 
 mod caller;
 mod check;
+mod check_tokens;
 mod check_watches;
 mod choose;
 mod generate;
@@ -79,6 +80,7 @@ enum Credential {
 struct Token {
     user: String,
     text: String,
+    requested: Position,
     received: Position,
     /// The model's when the token arrived.
     auth_revision: u64,

@@ -37,9 +37,14 @@ impl Cluster {
     }
 
     fn judge(&self, calls: Vec<Call>, streams: Vec<WatchStream>) -> Option<String> {
-        let calls = Calls(Arc::new(Mutex::new(Recorded { calls, streams, tokens: Vec::new() })));
-        check(&self.0, &calls, &Options { has_true_clocks: true, ..Options::default() })
-            .map(|it| it.summary)
+        let calls = Calls(Arc::new(Mutex::new(Recorded { calls, streams, ..Recorded::default() })));
+        let options = Options {
+            has_true_clocks: true,
+            has_one_member: true,
+            tokens_kept_until: Micros::MAX,
+            ..Options::default()
+        };
+        check(&self.0, &calls, &options).map(|it| it.summary)
     }
 
     fn accepts(&self, call: Call) -> bool {
@@ -116,6 +121,43 @@ fn an_acknowledged_write_is_in_the_log() {
     };
     assert!(cluster.accepts(put("2")));
     assert!(!cluster.accepts(put("lost")));
+}
+
+#[test]
+fn a_cached_read_shows_the_writes_that_its_endpoint_has_acknowledged() {
+    let cluster = Cluster::with_two_puts();
+    let response = PutResponse { header: header(3), prev_kv: None };
+    let put = call("Put", &PutRequest::new("a", "2"), [1, 2], Ok(response));
+    for (version, indexes, is_right) in [(1, [1, 3], true), (2, [3, 3], true), (1, [3, 3], false)] {
+        let problem = cluster.judge(vec![put.clone(), read(version, true, indexes)], Vec::new());
+        assert_eq!(problem.is_none(), is_right, "{version} {indexes:?}");
+    }
+}
+
+#[test]
+fn a_simple_token_may_be_refused_only_after_its_revocation() {
+    let mut cluster = Cluster::default();
+    let root = || "root".to_owned();
+    cluster.commit("UserAdd", &AuthUserAddRequest::new("root", "x"));
+    cluster.commit("UserGrantRole", &AuthUserGrantRoleRequest { user: root(), role: root() });
+    let issued = cluster.commit("AuthEnable", &AuthEnableRequest {});
+    let token = Arc::new(Token {
+        user: root(),
+        text: "simple.3".into(),
+        requested: at(issued),
+        received: at(issued),
+        auth_revision: cluster.0.store().tables.accounts.revision,
+    });
+    let refused = |index| {
+        let answer = Err::<RangeResponse, _>(Error::InvalidAuthToken);
+        let call = call("Range", &RangeRequest::key("a"), [index; 2], answer);
+        Call { credential: Credential::Token(token.clone()), ..call }
+    };
+    assert!(!cluster.accepts(refused(issued)));
+    let change =
+        AuthUserChangePasswordRequest { name: root(), password: "y".into(), ..Default::default() };
+    let revoked = cluster.commit("UserChangePassword", &change);
+    assert!(cluster.accepts(refused(revoked)));
 }
 
 #[test]

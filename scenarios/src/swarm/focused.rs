@@ -26,29 +26,29 @@ struct Draft {
 
 type Focus = fn(&mut Draft);
 
-/// Each focus with its weight.
+/// Each focus with its weight. Cheap plans weigh more, so that every focus gets a useful share of the CPU time.
 const FOCUSES: [(Focus, u64); 21] = [
-    (Draft::quorums, 22),
-    (Draft::any_pattern, 12),
-    (Draft::timed_faults, 6),
-    (Draft::catch_up, 6),
-    (Draft::storage, 12),
-    (Draft::damage, 7),
+    (Draft::quorums, 25),
+    (Draft::any_pattern, 8),
+    (Draft::timed_faults, 9),
+    (Draft::catch_up, 11),
+    (Draft::storage, 48),
+    (Draft::damage, 11),
     (Draft::lost_disks, 6),
-    (Draft::history, 5),
-    (Draft::history_reads, 3),
-    (Draft::keys, 8),
+    (Draft::history, 10),
+    (Draft::history_reads, 12),
+    (Draft::keys, 7),
     (Draft::watches, 3),
-    (Draft::leases, 9),
+    (Draft::leases, 22),
     (Draft::slow_disks, 2),
-    (Draft::mistake, 4),
-    (Draft::membership, 4),
+    (Draft::mistake, 9),
+    (Draft::membership, 8),
     (Draft::founders, 2),
-    (Draft::backups, 8),
-    (Draft::calls, 42),
-    (Draft::maintenance, 4),
-    (Draft::audit, 2),
-    (Draft::takeover, 6),
+    (Draft::backups, 5),
+    (Draft::calls, 40),
+    (Draft::maintenance, 12),
+    (Draft::audit, 5),
+    (Draft::takeover, 5),
 ];
 
 pub(super) fn plan(streams: &Streams) -> Plan {
@@ -128,7 +128,7 @@ impl Draft {
 
     /// The callers first get a period without faults.
     fn calls(&mut self) {
-        self.cluster.members = *self.dice.pick(&[1, 1, 3]);
+        self.cluster.members = *self.dice.pick(&[1, 3]);
         self.cluster.add(Actor::Callers);
         self.workload.users = *self.dice.pick(&[0, 1, 1, 2, 2]);
         let (cluster, workload) = (self.cluster.clone(), self.workload.clone());
@@ -136,12 +136,19 @@ impl Draft {
         if self.cluster.members == 1 && !self.cluster.json && self.dice.percent(20) {
             self.cluster.proxy = Some(Proxy::Grpc);
         }
-        if self.cluster.members > 1 && self.dice.percent(50) {
+        if self.cluster.members > 1 {
             self.cluster.snapshot_count = 20;
-            return self.perform(|patterns| {
-                patterns.wait(3);
-                patterns.return_from_afar();
-            });
+            return self.perform_one_of(&[
+                Patterns::keep_behind,
+                |patterns| {
+                    patterns.wait(3);
+                    patterns.return_from_afar();
+                },
+                |patterns| {
+                    patterns.wait(3);
+                    patterns.any();
+                },
+            ]);
         }
         self.perform_one_of(&[
             |patterns| patterns.wait(8),

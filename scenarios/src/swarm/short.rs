@@ -48,7 +48,7 @@ const MACHINES: [Feature; 4] = [
     SIZES,
     ("clock offsets", 25, |it, dice| it.cluster.clock_offsets = *dice.pick(&CLOCK_OFFSETS)),
     ("tls", 15, |it, _| it.cluster.tls = true),
-    ("speeds", 15, Draft::slow_down),
+    ("speeds", 20, Draft::slow_down),
 ];
 
 const SETTINGS: [Feature; 18] = [
@@ -141,7 +141,7 @@ fn removes_member(step: &Step) -> bool {
 
 impl Draft {
     fn new(dice: &mut Dice) -> Self {
-        let members = [1, 3, 5][dice.weighted(&[14, 70, 16])];
+        let members = [1, 3, 5][dice.weighted(&[20, 70, 10])];
         let overwrites = match members {
             1 if dice.percent(2) => MANY_OVERWRITES,
             _ if dice.percent(1) => 200,

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use detcd_node::observer::Observation;
 use jepsen_like::calls::{self, Caller, Calls, Limits, Options};
+use jepsen_like::history::Micros;
 use jepsen_like::workload::World;
-use sim::cluster::CERTIFICATE_USER;
+use sim::cluster::{CERTIFICATE_USER, Record};
 
 use crate::plan::{Actor, Plan};
 use crate::run::checks::findings::{DETAILS, Findings};
@@ -92,6 +93,7 @@ impl Callers {
             latency_max: micros(LATENCY_MAX),
             has_quota: plan.sets_quota(),
             token_ttl: token_ttl(&members.world, &plan.cluster).map(micros),
+            tokens_kept_until: first_loss_of_tokens(members).map_or(Micros::MAX, micros),
             has_true_clocks: !plan.moves_clocks(),
             has_one_member: members.all().count() == 1,
         };
@@ -118,4 +120,14 @@ impl Callers {
         });
         if is_fast && !has_fault && !has_election { end } else { Duration::ZERO }
     }
+}
+
+/// A member keeps simple tokens only in memory, and a snapshot has none.
+fn first_loss_of_tokens(members: &Members) -> Option<Duration> {
+    members.cluster.observed().look_from(0, |records| {
+        let loses = |it: &&Record| {
+            it.incarnation > 1 || matches!(it.observation, Observation::SnapshotInstalled { .. })
+        };
+        records.iter().find(loses).map(|record| record.time)
+    })
 }

@@ -152,6 +152,16 @@ impl Patterns {
         self.now += lasting;
     }
 
+    /// Lets one member lag behind the others, but not enough for an election.
+    pub(in crate::swarm) fn keep_behind(&mut self) {
+        self.wait(2);
+        let (delay, lasting) =
+            (self.dice.between(2..=40), self.election * self.dice.between(3..=8));
+        let name = self.remember(&["follower"]);
+        self.step(format!("delay {name} - all by {delay}ms..{}ms for {lasting}ms", 2 * delay));
+        self.now += lasting;
+    }
+
     /// Writes until the members have purged their logs a few times, without any fault.
     pub(in crate::swarm) fn keep_busy(&mut self) {
         // A new cluster may change its leader during the first five election times.
