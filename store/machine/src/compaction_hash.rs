@@ -84,7 +84,8 @@ impl CompactionHashes {
 
 impl Machine {
     /// Returns the known hash at `revision`, or the rows from which the caller must compute the hash. Revision 0
-    /// means the current revision. The hash at a negative revision covers no rows.
+    /// means the current revision, unless the hash of a compaction of revision 0 is known, as in etcd. The hash at a
+    /// negative revision covers no rows.
     pub fn hash_source(&self, revision: i64) -> Result<HashSource, Rejection> {
         let of_compaction = self.hashes.0.iter().find(|(span, _)| span.revision == revision);
         match of_compaction {

@@ -21,23 +21,21 @@ pub struct HashAnswer {
 }
 
 impl<R: Runtime> State<R> {
-    /// The hash at `revision`. 0 means the current revision. A negative revision gives the hash of no rows.
+    /// The hash at `revision`, as [`Machine::hash_source`] defines it.
     pub async fn hash_at(&self, revision: i64) -> Result<HashAnswer, ReadError> {
+        self.measured_hash(Some(revision)).await
+    }
+
+    /// The hash at the current revision, even after a compaction of revision 0.
+    pub async fn newest_hash(&self) -> Result<HashAnswer, ReadError> {
+        self.measured_hash(None).await
+    }
+
+    async fn measured_hash(&self, revision: Option<i64>) -> Result<HashAnswer, ReadError> {
         let begin = R::Instant::now();
         let answer = self.try_hash_at(revision, |_| {}).await;
         self.meter.hashed(begin.elapsed());
         answer
-    }
-
-    /// The hash at the current revision. After a compaction of revision 0, [`Self::hash_at`] gives the hash of that
-    /// compaction for revision 0, as etcd does.
-    pub async fn newest_hash(&self) -> Result<HashAnswer, ReadError> {
-        let answer = self.hash_at(0).await?;
-        if answer.hash.span.revision == 0 {
-            self.hash_at(answer.revision).await
-        } else {
-            Ok(answer)
-        }
     }
 
     /// Returns the current revision, and a hash of the key space, users, roles, leases and alarms.
@@ -45,15 +43,15 @@ impl<R: Runtime> State<R> {
         let begin = R::Instant::now();
         let mut metadata = 0;
         let HashAnswer { revision, hash } =
-            self.try_hash_at(0, |machine| metadata = machine.metadata_digest()).await?;
+            self.try_hash_at(None, |machine| metadata = machine.metadata_digest()).await?;
         self.meter.hashed_whole(begin.elapsed());
         Ok((revision, crc32c::crc32c_append(hash.hash, &metadata.to_be_bytes())))
     }
 
-    /// Each attempt calls `observe` with the state that the attempt hashes.
+    /// `None` means the current revision. Each attempt calls `observe` with the state that the attempt hashes.
     async fn try_hash_at(
         &self,
-        revision: i64,
+        revision: Option<i64>,
         mut observe: impl FnMut(&Machine),
     ) -> Result<HashAnswer, ReadError> {
         for _ in 0..ATTEMPTS_MAX {
@@ -62,7 +60,12 @@ impl<R: Runtime> State<R> {
                 let core = self.read_core();
                 observe(&core.machine);
                 let current = core.machine.revision();
-                match core.machine.hash_source(revision)? {
+                let compact_revision = core.machine.compact_revision();
+                let source = match revision {
+                    Some(revision) => core.machine.hash_source(revision)?,
+                    None => HashSource::Rows(HashSpan { compact_revision, revision: current }),
+                };
+                match source {
                     HashSource::Known(hash) => return Ok(HashAnswer { revision: current, hash }),
                     HashSource::Rows(span) => (span, current, self.pin(span.compact_revision)),
                 }

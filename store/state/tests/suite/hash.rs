@@ -40,4 +40,7 @@ async fn the_newest_hash_covers_the_writes_after_a_compaction_of_revision_0() {
     member.apply(Command::Compact(Compact { revision: 0 })).await;
     member.put("a").await;
     assert_eq!(member.state.newest_hash().await.unwrap().hash.span.revision, 2);
+    let (_, before) = member.state.hash_whole().await.unwrap();
+    member.put("b").await;
+    assert_ne!(member.state.hash_whole().await.unwrap().1, before);
 }
