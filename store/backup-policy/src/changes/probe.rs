@@ -37,6 +37,7 @@ impl Probe {
         site: &impl ChangeSite,
         member: &dyn Connection,
         (stored, known): (&State, Option<&Leases>),
+        turn: usize,
         patience: Duration,
     ) -> Result<Self, String> {
         let began = Time::now::<R>();
@@ -54,7 +55,7 @@ impl Probe {
 
         let listed = within::<R, _>(patience, member.leases()).await.map_err(text)?.leases;
         let ids = listed.iter().map(|lease| lease.id).collect();
-        let (mut leases, unknown) = split_leases(ids, known, began);
+        let (mut leases, unknown) = split_leases(ids, known, turn);
         leases.extend(read_leases::<R>(member, unknown, patience).await?);
         state.leases = checksum(&leases);
 
@@ -83,12 +84,16 @@ impl Probe {
 }
 
 /// Returns the leases that keep their known TTL, and the ids whose TTL must be read. A client may grant an id again with
-/// another TTL, which no list shows. So the known leases are read again in turn, one group in each second.
-fn split_leases(ids: BTreeSet<i64>, known: Option<&Leases>, now: Time) -> (Leases, BTreeSet<i64>) {
-    let groups = ids.len().div_ceil(PARALLEL_CALLS) as u64;
+/// another TTL, which no list shows. So the known leases are read again in groups, and `turn` selects one.
+fn split_leases(
+    ids: BTreeSet<i64>,
+    known: Option<&Leases>,
+    turn: usize,
+) -> (Leases, BTreeSet<i64>) {
+    let groups = ids.len().div_ceil(PARALLEL_CALLS);
     let (mut kept, mut unknown) = (Leases::new(), BTreeSet::new());
-    for (place, id) in (0..).zip(ids) {
-        let is_due = place % groups == now.0.unsigned_abs() / 1_000 % groups;
+    for (place, id) in ids.into_iter().enumerate() {
+        let is_due = place % groups == turn % groups;
         match known.and_then(|known| known.get(&id)).filter(|_| !is_due) {
             Some(ttl) => _ = kept.insert(id, *ttl),
             None => _ = unknown.insert(id),
@@ -137,9 +142,8 @@ mod tests {
     fn every_known_lease_is_read_again_but_few_at_a_time() {
         let known: Leases = (1..=200).map(|id| (id, 60)).collect();
         let mut unread: BTreeSet<i64> = known.keys().copied().collect();
-        for second in 0..4 {
-            let (kept, read) =
-                split_leases((1..=201).collect(), Some(&known), Time(second * 1_000));
+        for turn in 0..4 {
+            let (kept, read) = split_leases((1..=201).collect(), Some(&known), turn);
             assert!(read.contains(&201) && read.len() <= PARALLEL_CALLS + 1);
             assert_eq!(kept.len() + read.len(), 201);
             unread.retain(|id| !read.contains(id));

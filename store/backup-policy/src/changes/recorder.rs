@@ -55,6 +55,8 @@ pub(super) struct Recorder {
     feed: Option<Feed>,
     /// Selects the endpoint.
     turn: usize,
+    /// The number of probes that have succeeded.
+    probes: usize,
     patience: Duration,
     warned: Option<Time>,
 }
@@ -82,6 +84,7 @@ impl Recorder {
             unchanged_until: last.time,
             feed: None,
             turn: 0,
+            probes: 0,
             patience: PATIENCE_MIN,
             warned: None,
         }
@@ -149,7 +152,9 @@ impl Recorder {
         must_mark: bool,
     ) -> Result<(), Setback> {
         let stored = (&self.state, self.leases.as_ref());
-        let probe = Probe::take::<R>(site, &*feed.member, stored, self.patience).await?;
+        let probe =
+            Probe::take::<R>(site, &*feed.member, stored, self.probes, self.patience).await?;
+        self.probes += 1;
         if probe.revision < feed.revision {
             return Err(Setback::other_history());
         }
@@ -299,4 +304,16 @@ fn lease_changes(before: Option<&Leases>, now: &Leases) -> Changes {
 
 fn lease((&id, &ttl): (&i64, &i64)) -> Lease {
     Lease { id, ttl, remaining_ttl: 0 }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_with_another_ttl_is_granted_again() {
+        let (before, now) = (Leases::from([(1, 5), (2, 5)]), Leases::from([(1, 5), (2, 9)]));
+        let Changes { granted, revoked, .. } = lease_changes(Some(&before), &now);
+        assert_eq!((granted, revoked), (vec![lease((&2, &9))], Vec::new()));
+    }
 }
