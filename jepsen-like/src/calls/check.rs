@@ -10,7 +10,7 @@ use prost_reflect::{DynamicMessage, MessageDescriptor};
 use tonic::{Code, Status};
 
 use super::record::decode;
-use super::{Call, Calls, Credential, Timeline, check_tokens, check_watches};
+use super::{Call, Calls, Credential, Position, Timeline, check_tokens, check_watches};
 use crate::history::{Blob, Micros};
 use crate::model::{Accounts, Answer, Command, Effect, Requester, Span, Store};
 
@@ -26,6 +26,7 @@ const LOCAL_REFUSALS: [Error; 7] = [
 ];
 /// The permission for these is checked in an earlier state than the one that answers.
 const CHECKED_EARLY: [&str; 4] = ["LeaseGrant", "LeaseKeepAlive", "LeaseTimeToLive", "Alarm"];
+const REPORT_DELAY: Micros = 1_000_000;
 /// In seconds. A member raises a lower TTL to its minimum, which is at most this.
 const TTL_MIN_MAX: i64 = 10;
 
@@ -39,12 +40,20 @@ pub struct Options {
     pub has_quota: bool,
     /// How long a simple token may be idle. A signed token is valid for twice this time.
     pub token_ttl: Option<Micros>,
-    /// Until this time, no member has forgotten its simple tokens through a restart or a snapshot.
-    pub tokens_kept_until: Micros,
+    /// When members have started, or installed a snapshot.
+    pub state_loads: Vec<Micros>,
     /// Whether the members' clocks keep their rate and never jump.
     pub has_true_clocks: bool,
     /// Whether the cluster has only one member, so that a proxy cannot turn to one that lags.
     pub has_one_member: bool,
+}
+
+impl Options {
+    /// A member that loads its state forgets simple tokens, and may lag until it has a leader. It may report the load
+    /// after its first answer.
+    pub(super) fn has_load_between(&self, begin: Position, end: Position) -> bool {
+        self.state_loads.iter().any(|time| (begin.time..end.time + REPORT_DELAY).contains(time))
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -364,6 +373,7 @@ fn check_own_writes(
     }
     let (key, end) = (Blob::from(&request.key[..]), Blob::from(&request.range_end[..]));
     let earlier = calls.iter().filter(|it| it.end.time < read.begin.time && has_written(it));
+    let earlier = earlier.filter(|it| !options.has_load_between(it.begin, read.end));
     let unseen = earlier.filter_map(revision_of_keys).filter(|revision| *revision > seen);
     let mut changes = unseen.flat_map(|revision| timeline.store().keys.changes_at(revision));
     match changes.any(|change| Span::new(&key, &end).contains(change.kv.key.as_bytes())) {

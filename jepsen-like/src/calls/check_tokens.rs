@@ -67,7 +67,8 @@ pub(super) fn check_refusal(
     let is_wrong = Error::from_status(status) == Some(Error::InvalidAuthToken)
         && !token.is_signed()
         && call.method.parent_service().name() == "KV"
-        && call.end.time < expiry.min(options.tokens_kept_until).min(call.begin.time + WAIT_MIN)
+        && call.end.time < expiry.min(call.begin.time + WAIT_MIN)
+        && !options.has_load_between(token.requested, call.end)
         && is_valid();
     if is_wrong { Err("is refused although its token is valid".to_owned()) } else { Ok(()) }
 }

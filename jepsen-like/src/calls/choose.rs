@@ -138,10 +138,13 @@ impl<W: World, L: Log> Caller<W, L> {
 }
 
 /// The methods that end a state in which most calls are refused.
-pub(super) fn remedy(store: &Store) -> Option<&'static [&'static str]> {
+fn remedy(store: &Store) -> Option<&'static [&'static str]> {
     if !store.tables.alarms.is_empty() {
         return Some(&["Alarm"]);
     }
-    let lacks_grants = store.tables.accounts.is_enabled && usable_grants(store).len() < GRANTS_MIN;
-    lacks_grants.then_some(&["RoleGrantPermission", "UserGrantRole", "UserAdd"])
+    lacks_grants(store).then_some(&["RoleGrantPermission", "UserGrantRole", "UserAdd"])
+}
+
+pub(super) fn lacks_grants(store: &Store) -> bool {
+    store.tables.accounts.is_enabled && usable_grants(store).len() < GRANTS_MIN
 }

@@ -1,4 +1,4 @@
-//! Reads back everything that the model knows. Random calls seldom read the one thing that a fault has changed.
+//! Reads back what the model knows. Random calls seldom read the one thing that a fault has changed.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -45,7 +45,7 @@ impl<W: World, L: Log> Caller<W, L> {
         }
         let first = self.log.look(watch_of_history);
         let mut watching = self.open_watch(route.clone(), first, dice).await?;
-        self.read(&mut watching, WATCH_TIME).await;
+        self.read(&mut watching, WATCH_TIME + self.machine.slack()).await;
         self.calls.lock().streams.push(watching.record);
         Some(())
     }
@@ -57,7 +57,7 @@ fn draft(method: &str, request: &impl Message, user: &str) -> Draft {
 
 fn reads(store: &Store) -> Vec<Draft> {
     let oldest = RangeRequest { revision: store.keys.compacted(), ..RangeRequest::all() };
-    let mut reads = vec![draft("Range", &oldest, ROOT)];
+    let mut reads = vec![draft("Range", &RangeRequest::all(), ROOT), draft("Range", &oldest, ROOT)];
     // For these methods, the empty request lists everything.
     let lists = ["LeaseLeases", "Alarm", "AuthStatus", "UserList", "RoleList"];
     reads.extend(lists.map(|method| draft(method, &(), ROOT)));

@@ -38,12 +38,7 @@ impl Cluster {
 
     fn judge(&self, calls: Vec<Call>, streams: Vec<WatchStream>) -> Option<String> {
         let calls = Calls(Arc::new(Mutex::new(Recorded { calls, streams, ..Recorded::default() })));
-        let options = Options {
-            has_true_clocks: true,
-            has_one_member: true,
-            tokens_kept_until: Micros::MAX,
-            ..Options::default()
-        };
+        let options = Options { has_true_clocks: true, has_one_member: true, ..Options::default() };
         check(&self.0, &calls, &options).map(|it| it.summary)
     }
 

@@ -10,7 +10,7 @@ use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::Streaming;
 
 use super::caller::{Caller, Route};
-use super::choose::{Draft, remedy};
+use super::choose::{Draft, lacks_grants};
 use super::record::decode;
 use super::{Log, WatchMessage, WatchStream, methods, wire};
 use crate::dice::Dice;
@@ -32,7 +32,7 @@ impl<W: World, L: Log> Caller<W, L> {
         while !stop.is_raised() {
             self.machine.sleep(dice.around(pace)).await;
             // Until users have permissions, only root could watch, and a stream lasts for much of the run.
-            if self.log.look(remedy).is_none() || dice.percent(3) {
+            if !self.log.look(lacks_grants) || dice.percent(3) {
                 self.stream(pace, &stop, &mut dice).await;
             }
         }

@@ -93,7 +93,7 @@ impl Callers {
             latency_max: micros(LATENCY_MAX),
             has_quota: plan.sets_quota(),
             token_ttl: token_ttl(&members.world, &plan.cluster).map(micros),
-            tokens_kept_until: first_loss_of_tokens(members).map_or(Micros::MAX, micros),
+            state_loads: state_loads(members),
             has_true_clocks: !plan.moves_clocks(),
             has_one_member: members.all().count() == 1,
         };
@@ -122,12 +122,11 @@ impl Callers {
     }
 }
 
-/// A member keeps simple tokens only in memory, and a snapshot has none.
-fn first_loss_of_tokens(members: &Members) -> Option<Duration> {
-    members.cluster.observed().look_from(0, |records| {
-        let loses = |it: &&Record| {
-            it.incarnation > 1 || matches!(it.observation, Observation::SnapshotInstalled { .. })
-        };
-        records.iter().find(loses).map(|record| record.time)
-    })
+fn state_loads(members: &Members) -> Vec<Micros> {
+    use Observation::{Restored, SnapshotInstalled, Started};
+    let is_load = |it: &&Record| {
+        matches!(it.observation, Started { .. } | Restored { .. } | SnapshotInstalled { .. })
+    };
+    let times = |all: &[Record]| all.iter().filter(is_load).map(|it| micros(it.time)).collect();
+    members.cluster.observed().look_from(0, times)
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use detcd_node::etcd_format::{ImportError, SnapshotContent};
 use jepsen_like::calls::{Moment, Timeline};
 use jepsen_like::history::Micros;
-use jepsen_like::model::Grant;
+use jepsen_like::model::{Grant, Span};
 
 use super::findings::DETAILS;
 
@@ -33,11 +33,15 @@ pub(super) fn check(
     // A revision may come with any earlier leases and users, but with no later ones.
     let candidates: Vec<&Moment> =
         recent.iter().filter(|it| is_asked || it.revision <= revision).collect();
-    // The job may first read an id after its lease has ended, and after another lease has got that id.
-    let later = timeline.during(time.saturating_sub(AGE_MAX + slack)..Micros::MAX);
+    // The job reads the lease of a key later, when another lease may have got its id.
+    let (later, all) = (timeline.during(time..Micros::MAX), Span::everything());
+    let attached =
+        BTreeSet::from_iter(timeline.store().keys.span_at(&all, revision).map(|it| it.lease));
     let has_existed = |(id, ttl): (&i64, &i64)| {
-        candidates.iter().any(|it| it.tables.leases.contains_key(id))
-            && (*ttl == UNKNOWN_TTL || later.iter().any(|it| it.tables.leases.get(id) == Some(ttl)))
+        let has_ttl = |it: &Moment| it.tables.leases.get(id) == Some(ttl);
+        let is_guessed =
+            *ttl == UNKNOWN_TTL || (attached.contains(id) && later.iter().any(has_ttl));
+        candidates.iter().any(|it| has_ttl(it) || (is_guessed && it.tables.leases.contains_key(id)))
     };
     let is_lasting = |id: &&i64| candidates.iter().all(|it| it.tables.leases.contains_key(id));
     let mut lasting =
