@@ -1,11 +1,12 @@
 //! Judges a real server, whose log is not visible. One caller sends one call after the other, so its successful calls
 //! are the log. Run against etcd, this validates the model.
 
+use std::slice;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use detcd_api::etcdserverpb::*;
 use prost::Message;
-use prost_reflect::MethodDescriptor;
+use prost_reflect::{DynamicMessage, MethodDescriptor, Value};
 
 use super::caller::Caller;
 use super::record::decode;
@@ -64,6 +65,16 @@ fn is_known_difference(method: &MethodDescriptor, request: &[u8], store: &Store)
         || (has("sortTarget")
             && store.keys.span_at(&Span::everything(), i64::MAX).count() > STABLE_SORT_MAX)
         || (method.name() == "RoleGrantPermission" && shares_its_key())
+        || (store.tables.accounts.is_enabled
+            && DynamicMessage::decode(method.input(), request).is_ok_and(|it| has_empty_range(&it)))
+}
+
+fn has_empty_range(message: &DynamicMessage) -> bool {
+    let bytes = |name| message.get_field_by_name(name).and_then(|it| it.as_bytes().cloned());
+    let range = bytes("key").zip(bytes("range_end"));
+    let values = message.fields().flat_map(|(_, it)| it.as_list().unwrap_or(slice::from_ref(it)));
+    range.is_some_and(|(key, end)| end[..] > [0][..] && end <= key)
+        || values.filter_map(Value::as_message).any(has_empty_range)
 }
 
 /// Sends up to `count` random calls to member 1 of a new cluster that has no other client.
