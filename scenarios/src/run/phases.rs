@@ -25,7 +25,7 @@ use super::checks::audit_logs;
 use super::checks::change_site::SimulatedSite;
 use super::checks::findings::{Findings, seconds};
 use super::checks::judge;
-use super::checks::liveness::Liveness;
+use super::checks::liveness::{ATTEMPT, Liveness};
 use super::checks::monitor::Monitor;
 use super::checks::panic_verdict;
 use super::checks::quorum_recovery;
@@ -419,7 +419,9 @@ impl Run {
     }
 
     fn liveness(&self, session: Session, operator: Option<Operator>) -> Liveness {
+        let cluster = &self.plan.cluster;
         Liveness {
+            patience: ATTEMPT + cluster.speeds.syncs(6 * cluster.sizes.extra_disk_waits()),
             world: self.world.clone(),
             members: self.members.clone(),
             changes: self.changes.clone(),

@@ -30,7 +30,7 @@ const WRITE_INTERVAL: Duration = Duration::from_millis(200);
 /// In seconds. Only callers grant such leases.
 const LASTING_TTL: i64 = 60;
 /// The timeout of one request.
-const ATTEMPT: Duration = Duration::from_secs(2);
+pub(crate) const ATTEMPT: Duration = Duration::from_secs(2);
 
 pub(crate) struct Liveness {
     pub(crate) world: World,
@@ -42,6 +42,8 @@ pub(crate) struct Liveness {
     pub(crate) findings: Findings,
     pub(crate) model: ModelLog,
     pub(crate) callers: Option<Callers>,
+    /// The time limit of a request. It includes the waits for the disk that tiny sizes cause.
+    pub(crate) patience: Duration,
     /// The members that must run and serve.
     pub(crate) healed: Vec<usize>,
     /// When the cluster was healed.
@@ -159,11 +161,11 @@ impl Liveness {
         while self.world.true_time() < deadline {
             self.restart();
             if let Some(leader) = self.members.leader().filter(|_| is_learner) {
-                self.session.log_in(leader, ATTEMPT).await;
+                self.session.log_in(leader, self.patience).await;
             }
             let request =
                 if is_written { everything(is_learner, 0) } else { serving_put(&self.session) };
-            let response = self.session.call(member, request, ATTEMPT).await;
+            let response = self.session.call(member, request, self.patience).await;
             match response {
                 Some(Response::Range(_)) => return Some(()),
                 Some(_) => is_written = true,
@@ -191,11 +193,11 @@ impl Liveness {
                 leases.iter().flat_map(|it| it.iter()).filter(|(_, ttl)| **ttl >= LASTING_TTL)
             {
                 self.session
-                    .call(member, Request::Lease(LeaseRequest::Revoke { id }), ATTEMPT)
+                    .call(member, Request::Lease(LeaseRequest::Revoke { id }), self.patience)
                     .await;
             }
             let request = Request::Lease(LeaseRequest::List);
-            match self.session.call(member, request, ATTEMPT).await {
+            match self.session.call(member, request, self.patience).await {
                 Some(Response::Lease(LeaseResponse::List { leases, .. })) => {
                     let Some(first) = leases.first() else { return Some(()) };
                     left = format!("{} leases have not expired, including {first}", leases.len());
@@ -282,7 +284,7 @@ impl Liveness {
             if self.world.true_time() >= next_write {
                 next_write += WRITE_INTERVAL;
                 let member = self.members.leader().unwrap_or_default();
-                self.session.call(member, serving_put(&self.session), ATTEMPT).await;
+                self.session.call(member, serving_put(&self.session), self.patience).await;
             }
             SimRuntime::sleep(POLL).await;
         }
@@ -296,7 +298,7 @@ impl Liveness {
         for member in self.members.serving() {
             for serializable in [false, true] {
                 let request = everything(serializable, 0);
-                self.session.call(member, request, ATTEMPT).await;
+                self.session.call(member, request, self.patience).await;
             }
             // A few older revisions, including the oldest readable one.
             for part in 0..4 {
@@ -322,7 +324,7 @@ impl Liveness {
             }
             self.restart();
             if let Some(leader) = self.members.leader() {
-                self.session.log_in(leader, ATTEMPT).await;
+                self.session.log_in(leader, self.patience).await;
             }
             SimRuntime::sleep(POLL).await;
         }
