@@ -22,6 +22,8 @@ use crate::workload::{Channel, End, Endpoints, Recorder, StopSign, WINDOW_BYTES,
 pub(super) const PATIENCE: Duration = Duration::from_millis(1_500);
 const SHORT_PATIENCE: Duration = Duration::from_millis(250);
 const GROUPS_PER_SWEEP: u64 = 150;
+const GROUPS_PER_CROWD: u64 = 1_500;
+const CONFLICTS_PERCENT: u64 = 25;
 pub(super) const ROOT: &str = "root";
 
 #[derive(Debug, Clone)]
@@ -50,12 +52,18 @@ impl<W: World, L: Log> Caller<W, L> {
         let mut dice = self.machine.dice(&name);
         while !stop.is_raised() {
             self.machine.sleep(dice.around(pace)).await;
-            let member = self.members.pick(&mut dice);
-            if channels.get(&member).is_none_or(W::Channel::is_closed) || dice.percent(2) {
-                let Some(route) = self.connect(member, WINDOW_BYTES).await else { continue };
-                channels.insert(member, route.channel);
+            if dice.percent(CONFLICTS_PERCENT) {
+                self.conflict(&mut channels, &mut dice).await;
+                continue;
             }
-            let route = Route { member, channel: channels[&member].clone() };
+            let member = self.members.pick(&mut dice);
+            if dice.percent(2) {
+                channels.remove(&member);
+            }
+            let Some(route) = self.route(&mut channels, member).await else { continue };
+            if self.limits.may_crowd && dice.below(GROUPS_PER_CROWD) == 0 {
+                self.crowd(&route, &mut dice).await;
+            }
             if dice.below(GROUPS_PER_SWEEP) == 0 {
                 self.sweep(&route, &mut dice).await;
             }
@@ -66,7 +74,7 @@ impl<W: World, L: Log> Caller<W, L> {
                 // A caller that always waited long would send few calls during a fault.
                 let patience = match dice.weighted(&[4, 76, 20]) {
                     0 => dice.millis(0..=6),
-                    1 => SHORT_PATIENCE + self.machine.slack(),
+                    1 => self.short_patience(),
                     _ => self.patience(),
                 };
                 group.push(self.send(&route, method, request, credential, patience));
@@ -75,6 +83,25 @@ impl<W: World, L: Log> Caller<W, L> {
                 channels.remove(&member);
             }
         }
+    }
+
+    /// Reuses an open channel.
+    pub(super) async fn route(
+        &self,
+        channels: &mut BTreeMap<usize, W::Channel>,
+        member: usize,
+    ) -> Option<Route<W::Channel>> {
+        channels.retain(|_, channel| !channel.is_closed());
+        if let Some(channel) = channels.get(&member) {
+            return Some(Route { member, channel: channel.clone() });
+        }
+        let route = self.connect(member, WINDOW_BYTES).await?;
+        channels.insert(member, route.channel.clone());
+        Some(route)
+    }
+
+    pub(super) fn short_patience(&self) -> Duration {
+        SHORT_PATIENCE + self.machine.slack()
     }
 
     pub(super) async fn connect(&self, member: usize, window: u32) -> Option<Route<W::Channel>> {
@@ -166,9 +193,10 @@ impl<W: World, L: Log> Caller<W, L> {
         call.end = self.log.position(member);
         let mut recorded = self.calls.lock();
         if let ("Authenticate", Some(Ok(response))) = (method.name(), &call.answer) {
-            let user = decode::<AuthenticateRequest>(&call.request).name;
+            let AuthenticateRequest { name: user, password } = decode(&call.request);
             let text = decode::<AuthenticateResponse>(response).token;
-            let auth_revision = self.log.look(|store| store.tables.accounts.revision);
+            let auth_revision =
+                self.log.look(|store| store.tables.accounts.last_revision_with(&user, &password));
             let token = Token { user, text, requested: begin, received: call.end, auth_revision };
             recorded.tokens.push(Arc::new(token));
         }

@@ -49,8 +49,8 @@ pub struct Options {
 }
 
 impl Options {
-    /// A member that loads its state forgets simple tokens, and may lag until it has a leader. It may report the load
-    /// after its first answer.
+    /// Whether a member has started or installed a snapshot in this period. That member forgets simple tokens and may
+    /// lag. The period is extended, because a member may answer before it reports the event.
     pub(super) fn has_load_between(&self, begin: Position, end: Position) -> bool {
         self.state_loads.iter().any(|time| (begin.time..end.time + REPORT_DELAY).contains(time))
     }
@@ -329,6 +329,7 @@ fn is_linearizable(call: &Call) -> bool {
             !txn.success.iter().chain(&txn.failure).all(is_local_read)
         }
         "Put" | "DeleteRange" | "Compact" | "LeaseGrant" | "LeaseRevoke" | "Alarm" => true,
+        "LeaseKeepAlive" | "LeaseTimeToLive" => true,
         _ => call.method.parent_service().name() == "Auth",
     }
 }
@@ -350,7 +351,10 @@ fn check_header(timeline: &Timeline, call: &Call) -> Result<(), String> {
     let Some(header) = header(call).filter(|_| Store::knows_refusals(call.method.name())) else {
         return Ok(());
     };
-    let first = if is_linearizable(call) { call.begin.committed } else { call.begin.local };
+    // The leader answers these, but the called member adds the header.
+    let is_forwarded = ["LeaseKeepAlive", "LeaseTimeToLive"].contains(&call.method.name());
+    let is_current = is_linearizable(call) && !is_forwarded;
+    let first = if is_current { call.begin.committed } else { call.begin.local };
     let revisions = timeline.at(first).revision..=timeline.at(call.end.committed).revision;
     if revisions.contains(&header.revision) && header.cluster_id != 0 && header.member_id != 0 {
         return Ok(());

@@ -10,15 +10,15 @@ use prost::Message;
 use prost_reflect::{DynamicMessage, MethodDescriptor};
 
 use super::caller::{Caller, ROOT};
-use super::generate::{Generator, draw_grant, usable_grants};
+use super::generate::{Focus, Generator, draw_grant, usable_grants};
 use super::methods::{self, METHODS};
 use super::{Log, Prediction};
 use crate::dice::Dice;
-use crate::model::{Command, Grant, Requester, Store};
+use crate::model::{Command, Requester, Store};
 use crate::workload::World;
 
 /// A caller chooses among at most this many requests.
-const DRAFTS_MAX: usize = 8;
+pub(super) const DRAFTS_MAX: usize = 8;
 /// With fewer usable permissions than this, callers prefer to grant some.
 const GRANTS_MIN: usize = 3;
 
@@ -28,7 +28,7 @@ pub(super) type Draft = (&'static MethodDescriptor, Bytes, Option<String>);
 /// What the drafts for one call have in common.
 struct Intent {
     method: &'static MethodDescriptor,
-    grant: Grant,
+    focus: Focus,
     user: Option<String>,
 }
 
@@ -81,27 +81,36 @@ impl<W: World, L: Log> Caller<W, L> {
         sender: Option<&str>,
         dice: &mut Dice,
     ) -> Option<Draft> {
-        let grant = self.log.look(|store| draw_grant(store, sender, dice));
-        let is_for_all = ["KV", "Lease", "Watch"].contains(&method.parent_service().name());
-        let user = match dice.weighted(&[if is_for_all { 4 } else { 150 }, 15, 1]) {
-            _ if sender.is_some() => sender,
-            0 => Some(ROOT),
-            1 => grant.user.as_deref().or(Some(ROOT)),
-            _ => None,
-        };
-        let intent = Intent { method, user: user.map(String::from), grant };
-        let mut request = match dice.weighted(&[20, 45, 35]) {
+        let focus = Focus::of(self.log.look(|store| draw_grant(store, sender, dice)));
+        let user = sender.map(String::from).or_else(|| draw_user(method, &focus, dice));
+        let intent = Intent { method, user, focus };
+        let request = match dice.weighted(&[20, 45, 35]) {
             0 => self.any_request(&intent, dice),
             1 => self.accepted_request(&intent, dice)?,
             _ => self.variation(&intent, &self.accepted_request(&intent, dice)?, dice),
         };
-        let is_admitted = self.limits.admit(method, &mut request);
-        is_admitted.then(|| (method, request.encode_to_vec().into(), intent.user))
+        self.admit(intent, request)
+    }
+
+    /// Draws any request with this focus.
+    pub(super) fn draw_about(
+        &self,
+        method: &'static MethodDescriptor,
+        focus: &Focus,
+        dice: &mut Dice,
+    ) -> Option<Draft> {
+        let intent = Intent { method, user: draw_user(method, focus, dice), focus: focus.clone() };
+        let request = self.any_request(&intent, dice);
+        self.admit(intent, request)
+    }
+
+    fn admit(&self, intent: Intent, mut request: DynamicMessage) -> Option<Draft> {
+        let is_admitted = self.limits.admit(intent.method, &mut request);
+        is_admitted.then(|| (intent.method, request.encode_to_vec().into(), intent.user))
     }
 
     fn any_request(&self, intent: &Intent, dice: &mut Dice) -> DynamicMessage {
-        let grant = intent.grant.clone();
-        self.log.look(|store| Generator::new(store, grant, dice).request(intent.method))
+        self.log.look(|store| Generator::new(store, &intent.focus, dice).request(intent.method))
     }
 
     fn accepted_request(&self, intent: &Intent, dice: &mut Dice) -> Option<DynamicMessage> {
@@ -116,9 +125,9 @@ impl<W: World, L: Log> Caller<W, L> {
 
     fn variation(&self, intent: &Intent, base: &DynamicMessage, dice: &mut Dice) -> DynamicMessage {
         let draft = || {
-            let (mut request, grant) = (base.clone(), intent.grant.clone());
+            let (mut request, focus) = (base.clone(), &intent.focus);
             let field =
-                self.log.look(|store| Generator::new(store, grant, dice).vary(&mut request));
+                self.log.look(|store| Generator::new(store, focus, dice).vary(&mut request));
             let outcome = self.predict(intent, &request).map_err(|error| error.message());
             ((intent.method.name(), field, outcome), request)
         };
@@ -133,11 +142,21 @@ impl<W: World, L: Log> Caller<W, L> {
     fn predict(&self, intent: &Intent, request: &DynamicMessage) -> Prediction {
         let by = intent.user.as_deref().map_or(Requester::Anonymous, Requester::user);
         let (method, request) = (intent.method.name(), request.encode_to_vec().into());
-        self.log.predict(&Command { method, request, by })
+        self.log.predict(&[Command { method, request, by }])
     }
 }
 
-/// The methods that end a state in which most calls are refused.
+fn draw_user(method: &MethodDescriptor, focus: &Focus, dice: &mut Dice) -> Option<String> {
+    let is_for_all = ["KV", "Lease", "Watch"].contains(&method.parent_service().name());
+    let user = match dice.weighted(&[if is_for_all { 4 } else { 150 }, 15, 1]) {
+        0 => ROOT,
+        1 => focus.grant.user.as_deref().unwrap_or(ROOT),
+        _ => return None,
+    };
+    Some(user.to_owned())
+}
+
+/// An alarm, or a lack of permissions, makes the store refuse most calls. Returns the methods that end this.
 fn remedy(store: &Store) -> Option<&'static [&'static str]> {
     if !store.tables.alarms.is_empty() {
         return Some(&["Alarm"]);

@@ -17,6 +17,8 @@ use crate::model::{Grant, Span, Store};
 pub const PASSWORDS: [&str; 3] = ["secret", "\u{0}\u{e9}", ""];
 
 const DEPTH_MAX: u64 = 5;
+/// The kinds of operations, without the nested transaction.
+const CHOICES: usize = 3;
 const KEYS: [&[u8]; 8] = [b"a", b"a", b"b", b"a/b", b"k0000", b"\0", b"\xff", b"\xff\xff\0"];
 const NUMBERS: [i64; 10] = [1, 1, 2, 2, 3, 60, -1, 1 << 40, i64::MAX, i64::MIN];
 const USERS: [&str; 6] =
@@ -29,8 +31,29 @@ const FOCUS_CHANGES: usize = 100;
 
 /// Draws a request that suits the state of `store`.
 pub fn draw_request(method: &MethodDescriptor, store: &Store, dice: &mut Dice) -> DynamicMessage {
-    let grant = draw_grant(store, None, dice);
-    Generator::new(store, grant, dice).request(method)
+    let focus = Focus::of(draw_grant(store, None, dice));
+    Generator::new(store, &focus, dice).request(method)
+}
+
+/// What several requests are about.
+#[derive(Debug, Clone)]
+pub(super) struct Focus {
+    pub(super) grant: Grant,
+    /// A key and a lease. With `None`, each request draws its own.
+    objects: Option<(KeyValue, i64)>,
+}
+
+impl Focus {
+    pub(super) fn of(grant: Grant) -> Self {
+        Self { grant, objects: None }
+    }
+
+    pub(super) fn fixed(store: &Store, dice: &mut Dice) -> Self {
+        let focus = Self::of(draw_grant(store, None, dice));
+        let mut generator = Generator::new(store, &focus, dice);
+        let lease = generator.lease();
+        Self { objects: Some((generator.kv, lease)), ..focus }
+    }
 }
 
 /// The permissions of users who can log in, except root's.
@@ -65,13 +88,20 @@ pub(super) struct Generator<'a> {
     dice: &'a mut Dice,
     /// A key that exists, or has been deleted.
     kv: KeyValue,
+    lease: Option<i64>,
     grant: Grant,
+    /// If set, all operations of a transaction are of this kind. Only a transaction without writes may skip the log.
+    choice: Option<usize>,
 }
 
 impl<'a> Generator<'a> {
-    pub(super) fn new(store: &'a Store, grant: Grant, dice: &'a mut Dice) -> Self {
-        let mut generator = Self { store, dice, kv: KeyValue::default(), grant };
-        generator.move_focus();
+    pub(super) fn new(store: &'a Store, focus: &Focus, dice: &'a mut Dice) -> Self {
+        let (kv, lease) = focus.objects.clone().unzip();
+        let (grant, choice) = (focus.grant.clone(), dice.percent(30).then(|| dice.index(CHOICES)));
+        let mut generator = Self { store, dice, kv: kv.unwrap_or_default(), lease, grant, choice };
+        if lease.is_none() {
+            generator.move_focus();
+        }
         generator
     }
 
@@ -136,7 +166,11 @@ impl<'a> Generator<'a> {
         let density = *self.dice.pick(&[5, 20, 60]);
         let chosen: Vec<FieldDescriptor> = kind
             .oneofs()
-            .map(|oneof| self.dice.pick(&oneof.fields().collect::<Vec<_>>()).clone())
+            .filter_map(|oneof| {
+                let any = self.dice.index(oneof.fields().len());
+                let is_operation = kind.name() == "RequestOp";
+                oneof.fields().nth(self.choice.filter(|_| is_operation).unwrap_or(any))
+            })
             .collect();
         if kind.name() == "TxnRequest" && self.dice.percent(35) {
             return self.single_operation(message, depth);
@@ -268,6 +302,7 @@ impl<'a> Generator<'a> {
         let leases = &self.store.tables.leases;
         let any = leases.keys().nth(self.dice.index(leases.len())).copied();
         match self.dice.weighted(&[30, 55, 15]) {
+            0 | 1 if self.lease.is_some() => self.lease.unwrap_or_default(),
             0 if self.kv.lease != 0 => self.kv.lease,
             0 | 1 => any.unwrap_or(1),
             _ => *self.dice.pick(&NUMBERS),

@@ -16,6 +16,8 @@ pub struct Limits {
     pub may_disable_auth: bool,
     /// Whether they may raise NOSPACE.
     pub may_raise_alarms: bool,
+    /// Whether they may write over a thousand keys at once.
+    pub may_crowd: bool,
     /// In seconds.
     pub ttl_min: i64,
 }

@@ -9,6 +9,8 @@ mod check;
 mod check_tokens;
 mod check_watches;
 mod choose;
+mod conflict;
+mod crowd;
 mod generate;
 mod limits;
 pub mod methods;
@@ -62,8 +64,8 @@ pub trait Log: Clone + Send + Sync + 'static {
     /// Shows the model after the last entry.
     fn look<T>(&self, look: impl FnOnce(&Store) -> T) -> T;
 
-    /// What the command would do after the last entry.
-    fn predict(&self, command: &Command) -> Prediction;
+    /// What the last of these commands would do, if they followed the last entry.
+    fn predict(&self, commands: &[Command]) -> Prediction;
 
     /// Reports a successful call, before its last position is taken.
     fn succeeded(&self, _command: Command, _response: &[u8]) {}
@@ -82,7 +84,7 @@ struct Token {
     text: String,
     requested: Position,
     received: Position,
-    /// The model's when the token arrived.
+    /// The last auth revision at which the token can have been issued.
     auth_revision: u64,
 }
 

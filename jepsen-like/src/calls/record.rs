@@ -25,6 +25,10 @@ pub(super) fn request(method: &str, message: &[u8]) -> Option<Request> {
             let rpc::LeaseKeepAliveRequest { id } = decode(message);
             Request::Lease(LeaseRequest::KeepAlive { id })
         }
+        "LeaseTimeToLive" => {
+            let rpc::LeaseTimeToLiveRequest { id, keys } = decode(message);
+            Request::Lease(LeaseRequest::TimeToLive { id, keys })
+        }
         _ => return None,
     })
 }
@@ -38,6 +42,7 @@ pub(super) fn response(method: &str, message: &[u8]) -> Response {
         "Compact" => Response::Compact(convert::compact_response(&decode(message))),
         "LeaseGrant" => Response::Lease(convert::grant_response(&decode(message))),
         "LeaseRevoke" => Response::Lease(convert::revoke_response(&decode(message))),
+        "LeaseTimeToLive" => Response::Lease(convert::time_to_live_response(&decode(message))),
         _ => Response::Lease(convert::keep_alive_response(&decode(message))),
     }
 }

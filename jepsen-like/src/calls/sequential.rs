@@ -33,8 +33,8 @@ impl Log for OwnLog {
         look(self.lock().store())
     }
 
-    fn predict(&self, command: &Command) -> Prediction {
-        self.lock().predict(command)
+    fn predict(&self, commands: &[Command]) -> Prediction {
+        self.lock().predict(commands)
     }
 
     fn succeeded(&self, command: Command, response: &[u8]) {
@@ -91,7 +91,12 @@ pub async fn run<W: World>(machine: W, count: usize) -> Result<Calls, Problem> {
         recorder: Recorder::new(|| std::time::Duration::ZERO),
         members: Endpoints::new([1]),
         // This log would lack the expiry of a lease.
-        limits: Limits { may_disable_auth: true, may_raise_alarms: true, ttl_min: 3_600 },
+        limits: Limits {
+            may_disable_auth: true,
+            may_raise_alarms: true,
+            may_crowd: false,
+            ttl_min: 3_600,
+        },
         certificate: None,
     };
     let lost =

@@ -10,6 +10,7 @@ use prost::Message;
 
 use super::caller::{Caller, ROOT, Route};
 use super::choose::Draft;
+use super::watcher::OpenWatch;
 use super::{Credential, Log, methods};
 use crate::dice::Dice;
 use crate::model::{Grant, Store};
@@ -17,6 +18,8 @@ use crate::workload::{WINDOW_BYTES, World};
 
 /// A sweep reads at most this many leases, and tries at most this many revoked tokens.
 const ITEMS_MAX: usize = 12;
+/// In seconds. The end of a run waits until shorter leases have expired.
+const RENEWED_TTL_MIN: i64 = 60;
 const WATCH_TIME: Duration = Duration::from_millis(120);
 
 impl<W: World, L: Log> Caller<W, L> {
@@ -31,28 +34,56 @@ impl<W: World, L: Log> Caller<W, L> {
 
     /// Stops at the first call without an answer.
     pub(super) async fn sweep(&self, route: &Route<W::Channel>, dice: &mut Dice) -> Option<()> {
+        self.try_revoked_tokens(route, ITEMS_MAX).await?;
+        self.send_all(route, self.log.look(reads), dice).await?;
+        let first = self.log.look(watch_of_history);
+        self.finish_watch(self.open_watch(route.clone(), first, dice).await?).await;
+        Some(())
+    }
+
+    /// Tries the newest `count` of them.
+    pub(super) async fn try_revoked_tokens(
+        &self,
+        route: &Route<W::Channel>,
+        count: usize,
+    ) -> Option<()> {
         // Every user may ask for the status, so no other refusal hides a token that is still accepted.
         let (method, request, _) = draft("Status", &(), ROOT);
-        let mut tokens = self.calls.lock().tokens.clone();
-        tokens.retain(|token| !token.is_signed() && !self.is_current(token));
-        for token in tokens.into_iter().rev().take(ITEMS_MAX) {
+        let tokens = self.calls.lock().tokens.clone();
+        let revoked = tokens.into_iter().rev().filter(|it| !it.is_signed() && !self.is_current(it));
+        for token in Vec::from_iter(revoked.take(count)) {
             let credential = Credential::Token(token);
             self.send(route, method, request.clone(), credential, self.patience()).await?;
         }
-        for (method, request, user) in self.log.look(reads) {
+        Some(())
+    }
+
+    /// Sends one call after the other, and stops at the first without an answer.
+    pub(super) async fn send_all(
+        &self,
+        route: &Route<W::Channel>,
+        drafts: Vec<Draft>,
+        dice: &mut Dice,
+    ) -> Option<()> {
+        for (method, request, user) in drafts {
             let credential = self.credential(route, user, dice).await;
             self.send(route, method, request, credential, self.patience()).await?;
         }
-        let first = self.log.look(watch_of_history);
-        let mut watching = self.open_watch(route.clone(), first, dice).await?;
-        self.read(&mut watching, WATCH_TIME + self.machine.slack()).await;
-        self.calls.lock().streams.push(watching.record);
         Some(())
+    }
+
+    pub(super) async fn finish_watch(&self, mut watch: OpenWatch) {
+        self.read(&mut watch, WATCH_TIME + self.machine.slack()).await;
+        self.calls.lock().streams.push(watch.record);
     }
 }
 
-fn draft(method: &str, request: &impl Message, user: &str) -> Draft {
+pub(super) fn draft(method: &str, request: &impl Message, user: &str) -> Draft {
     (methods::named(method), request.encode_to_vec().into(), Some(user.to_owned()))
+}
+
+pub(super) fn watch(create: WatchCreateRequest) -> Draft {
+    draft("Watch", &WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }, ROOT)
 }
 
 fn reads(store: &Store) -> Vec<Draft> {
@@ -62,6 +93,9 @@ fn reads(store: &Store) -> Vec<Draft> {
     let lists = ["LeaseLeases", "Alarm", "AuthStatus", "UserList", "RoleList"];
     reads.extend(lists.map(|method| draft(method, &(), ROOT)));
     for &id in store.tables.leases.keys().take(ITEMS_MAX) {
+        if store.tables.leases[&id] >= RENEWED_TTL_MIN {
+            reads.push(draft("LeaseKeepAlive", &LeaseKeepAliveRequest { id }, ROOT));
+        }
         reads.push(draft("LeaseTimeToLive", &LeaseTimeToLiveRequest { id, keys: true }, ROOT));
     }
     for Grant { user, role, permission } in store.tables.accounts.grants() {
@@ -87,7 +121,11 @@ fn reads(store: &Store) -> Vec<Draft> {
 fn watch_of_history(store: &Store) -> Draft {
     let RangeRequest { key, range_end, .. } = RangeRequest::all();
     let start_revision = store.keys.compacted().max(1);
-    let create =
-        WatchCreateRequest { key, range_end, start_revision, prev_kv: true, ..Default::default() };
-    draft("Watch", &WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }, ROOT)
+    watch(WatchCreateRequest {
+        key,
+        range_end,
+        start_revision,
+        prev_kv: true,
+        ..Default::default()
+    })
 }

@@ -62,8 +62,14 @@ impl Timeline {
         self.entries.push(entry);
     }
 
-    pub fn predict(&mut self, command: &Command) -> Prediction {
-        let (answer, effect) = self.store.predict(command);
+    /// What the last of these commands would do after the others.
+    pub fn predict(&mut self, commands: &[Command]) -> Prediction {
+        let (last, earlier) = commands.split_last().expect("there is a command");
+        let (savepoint, tables) = (self.store.keys.mark(), self.store.tables.clone());
+        earlier.iter().for_each(|command| self.store.apply(command));
+        let (answer, effect) = self.store.predict(last);
+        self.store.keys.undo_to(savepoint);
+        self.store.tables = tables;
         answer.map(|_| effect.is_some()).map_err(|reasons| reasons[0])
     }
 
@@ -78,7 +84,8 @@ impl Timeline {
         self.entries.partition_point(|entry| entry.index <= index)
     }
 
-    pub(super) fn at(&self, index: u64) -> &Moment {
+    /// The state after a log index.
+    pub fn at(&self, index: u64) -> &Moment {
         &self.moments[self.place(index)]
     }
 

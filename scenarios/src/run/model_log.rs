@@ -60,8 +60,8 @@ impl Log for ModelLog {
         self.timeline(|timeline| look(timeline.store()))
     }
 
-    fn predict(&self, command: &Command) -> Prediction {
-        self.state.lock().0.predict(command)
+    fn predict(&self, commands: &[Command]) -> Prediction {
+        self.state.lock().0.predict(commands)
     }
 }
 

@@ -23,6 +23,7 @@ use super::actors::monitor::Monitor as Scraper;
 use super::background::Background;
 use super::checks::audit_logs;
 use super::checks::change_site::SimulatedSite;
+use super::checks::crash_recovery;
 use super::checks::findings::{Findings, seconds};
 use super::checks::judge;
 use super::checks::liveness::{ATTEMPT, Liveness};
@@ -135,6 +136,9 @@ impl Run {
         }
         world.trace().set_origin(Origin::Pending);
         let members = Members::boot(&world, &plan.cluster);
+        if !plan.has_accidents() {
+            members.cluster.observed().sample_crashes();
+        }
         let recorder = {
             let clock = world.clone();
             Recorder::new(move || clock.true_time()).falsified(options.falsified_from)
@@ -314,6 +318,8 @@ impl Run {
         if self.findings.list().is_empty() {
             rest::check(&self.members, &self.findings, self.recovery_limit()).await;
         }
+        let images = crash_recovery::check(&self.members, &self.model, &self.findings).await;
+        self.work.lock().insert("a crash image was recovered".to_owned(), images);
         self.record_files().await;
         if self.plan.cluster.has_epilogue() {
             // The members' records end here, so no later answer may enter the history.

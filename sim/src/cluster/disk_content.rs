@@ -40,6 +40,25 @@ pub struct Content {
     pub digest: u64,
 }
 
+/// The state with which a member would start. Indexes and the term are 0 if there are none.
+#[non_exhaustive]
+pub struct Recovered {
+    pub term: u64,
+    /// The index at which the log ends.
+    pub last_index: u64,
+    pub applied: u64,
+    pub state: Arc<State<SimRuntime>>,
+    /// The revision and the key of each stored row.
+    pub rows: BTreeSet<(i64, Vec<u8>)>,
+}
+
+struct Opened {
+    log: Log<SimRuntime>,
+    found: wal::Recovered,
+    stored: storage::Recovered,
+    state: Arc<State<SimRuntime>>,
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogEntry {
     pub term: u64,
@@ -94,13 +113,33 @@ impl Cluster {
 
     /// Runs recovery on a copy of a disk. Returns the recovered content, or the error that would prevent a start.
     pub async fn read_copy(&self, copy: &DiskCopy) -> Result<Content, String> {
-        let disk = SimDisk::new("copy", self.world.streams(), self.world.trace().clone());
-        let disk: Arc<dyn Disk> = Arc::new(disk.mount());
-        for (name, bytes) in &copy.files {
-            let written = disk.open(name, true).and_then(|file| file.write_at(0, bytes));
-            written.map_err(|error| format!("the copy of {name}: {error}"))?;
+        content(self.open_files(copy.files.clone()).await?).await
+    }
+
+    /// Runs recovery on these files, and reads all rows. Returns the error that would prevent a start.
+    pub async fn recover_files(
+        &self,
+        files: BTreeMap<String, Vec<u8>>,
+    ) -> Result<Recovered, String> {
+        let Opened { log, found, stored, state } = self.open_files(files).await?;
+        let applied = stored.mark.map_or(0, |last_applied| last_applied.position.index);
+        let last_index = log.last().map_or(0, |last| last.index);
+        let purged = found.purged.map_or(0, |purged| purged.index);
+        // A received snapshot replaces the database before the log.
+        if applied < purged || (applied > last_index && stored.received != Some(applied)) {
+            return Err(format!("the log from {purged} to {last_index} does not reach {applied}"));
         }
-        recover(disk).await
+        let end = Revision { main: i64::MAX, sub: 0 };
+        let rows = state.storage().scan(Revision::default(), end, usize::MAX, usize::MAX).await;
+        let rows = rows.map_err(text)?;
+        let rows =
+            rows.iter().map(|(revision, row)| (revision.main, RowRef::from(row).key.to_vec()));
+        let term = term(&found).unwrap_or(0);
+        Ok(Recovered { term, last_index, applied, rows: rows.collect(), state })
+    }
+
+    async fn open_files(&self, files: BTreeMap<String, Vec<u8>>) -> Result<Opened, String> {
+        open(Arc::new(SimDisk::with_files(self.world.streams(), files).mount())).await
     }
 
     /// The total size of all files that the member's processes see.
@@ -126,7 +165,7 @@ impl Cluster {
     }
 }
 
-async fn recover(disk: Arc<dyn Disk>) -> Result<Content, String> {
+async fn open(disk: Arc<dyn Disk>) -> Result<Opened, String> {
     let known = Log::<SimRuntime>::identify(disk.clone()).await.map_err(text)?;
     let Some(identity) = known else { return Err("it has no data".to_owned()) };
     let opened = Log::<SimRuntime>::open(disk.clone(), identity, wal::Options::default()).await;
@@ -135,17 +174,23 @@ async fn recover(disk: Arc<dyn Disk>) -> Result<Content, String> {
     let identity = storage::Identity { cluster_id, member_id };
     let options = storage::Options::default();
     let opened = Storage::<SimRuntime>::open(disk, identity, options, log.watch_durable()).await;
-    let (storage, recovered) = opened.map_err(text)?;
-    let state = State::restore(storage).await.map_err(text)?;
-    let vote = found.vote.and_then(|bytes| peer::Vote::decode(bytes).ok());
+    let (storage, stored) = opened.map_err(text)?;
+    Ok(Opened { log, found, stored, state: State::restore(storage).await.map_err(text)? })
+}
+
+fn term(found: &wal::Recovered) -> Option<u64> {
+    Some(peer::Vote::decode(found.vote.clone()?).ok()?.term)
+}
+
+async fn content(Opened { log, found, stored, state }: Opened) -> Result<Content, String> {
     let entries = tail(&log, found.purged).await?;
     let obsolete_rows = obsolete_rows(&state).await?;
     Ok(state.with_machine(|machine| Content {
-        term: vote.map(|vote| vote.term),
+        term: term(&found),
         purged: found.purged.map(|position| position.index),
         torn_tail_bytes: found.torn_tail_bytes,
         log: entries,
-        applied: recovered.mark.as_ref().map(|last_applied| last_applied.position.index),
+        applied: stored.mark.as_ref().map(|last_applied| last_applied.position.index),
         revision: machine.revision(),
         compact_revision: machine.compact_revision(),
         is_compacting: machine.compaction_pending(),

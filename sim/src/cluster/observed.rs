@@ -82,6 +82,7 @@ struct Inner {
     statuses: Vec<Status>,
     terms_with_leader: std::collections::BTreeSet<u64>,
     tolerates_violations: bool,
+    samples_crashes: bool,
     /// The number of reads of the history for watchers, and the member that began the last one.
     history_reads: (u64, usize),
     /// The tasks that wait for the next record or the next read of the history.
@@ -101,6 +102,11 @@ impl Observed {
     /// Lets members go on when a peer breaks Raft's rules, for tests that break them on purpose.
     pub fn tolerate_violations(&self) {
         self.inner().tolerates_violations = true;
+    }
+
+    /// Makes each member's disk [sample crashes](SimDisk::sample_crashes) once the member has started.
+    pub fn sample_crashes(&self) {
+        self.inner().samples_crashes = true;
     }
 
     /// All observations except the first `skip`.
@@ -215,6 +221,11 @@ impl Observed {
         }
         let has_lost_disk = inner.statuses[member - 1].has_lost_disk;
         let witness = disk.and_then(|disk| look(disk, has_lost_disk, &observation));
+        if let (Observation::Started { .. }, Some(disk), None) = (&observation, disk, &witness)
+            && inner.samples_crashes
+        {
+            disk.sample_crashes();
+        }
         update(&mut inner.statuses[member - 1], &observation);
         inner.records.push(Record { time, member, incarnation, observation, witness });
         inner.waiting.drain(..).for_each(Waker::wake);

@@ -9,12 +9,14 @@ use std::time::Duration;
 use crate::clock::nanos;
 use crate::context;
 use crate::disk::call::Call;
+use crate::disk::crash_images::CrashImage;
 use crate::disk::fault::Faults;
 use crate::disk::fault_sites::Site;
 use crate::disk::misdirected_writes::Astray;
 use crate::disk::mount::Mount;
 use crate::disk::state::{Counters, State};
 use crate::disk::timing::Timing;
+use crate::disk::torn_writes::Image;
 use crate::random::Streams;
 use crate::trace::Trace;
 
@@ -70,6 +72,29 @@ impl SimDisk {
         let state = Mutex::new(State::new(streams, name, timing));
         let power_switch = Mutex::new(None);
         Self { shared: Arc::new(Shared { state, name: name.to_owned(), trace, power_switch }) }
+    }
+
+    /// Creates a disk that holds these files durably. Its calls are not traced.
+    pub(crate) fn with_files(streams: Streams, files: BTreeMap<String, Vec<u8>>) -> Self {
+        let disk = Self::new("copy", streams, Trace::default());
+        let mut state = disk.shared.state();
+        for (name, bytes) in files {
+            let file = state.create(&name);
+            state.stored(file).image = Image::from_durable(bytes);
+        }
+        state.directory.sync();
+        drop(state);
+        disk
+    }
+
+    /// Starts to keep a sample of what power losses would leave. Damage or the loss of the disk ends this.
+    pub fn sample_crashes(&self) {
+        self.shared.state().crash_images.is_on = true;
+    }
+
+    /// Returns the sample of [`Self::sample_crashes`], and ends the sampling.
+    pub fn take_crash_images(&self) -> Vec<CrashImage> {
+        self.shared.state().crash_images.take()
     }
 
     /// Returns a handle to the disk for the current process. All calls through it fail once that process is killed or
@@ -174,6 +199,7 @@ impl SimDisk {
         state.directory.clear();
         state.faults = Faults::default();
         state.is_damaged = false;
+        state.crash_images.is_on = false;
         state.strays.clear();
         state.be_idle();
         state.kill();

@@ -9,7 +9,7 @@ use crate::random::Draw;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct FileId(pub(super) u64);
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Directory {
     current: BTreeMap<String, FileId>,
     durable: BTreeMap<String, FileId>,
@@ -120,6 +120,12 @@ impl Directory {
 
     pub(super) fn clear(&mut self) {
         *self = Self::default();
+    }
+
+    /// The files whose names a power loss may change.
+    pub(super) fn unsynced_files(&self) -> BTreeSet<FileId> {
+        let names = self.pending.iter().flat_map(Change::names);
+        names.flat_map(|name| [self.get(name), self.get_durable(name)]).flatten().collect()
     }
 
     /// All files that have a name now, or may have one after a power loss.

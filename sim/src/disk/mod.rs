@@ -17,6 +17,8 @@
 //! The disk treats the content of files as opaque bytes.
 
 mod call;
+mod crash;
+mod crash_images;
 mod device;
 mod directory;
 mod fault;
@@ -28,6 +30,7 @@ mod timing;
 mod torn_writes;
 
 pub use self::call::Call;
+pub use self::crash_images::CrashImage;
 pub use self::device::SimDisk;
 pub use self::fault::{Aim, Faults, Files, Stall, Times};
 pub use self::fault_sites::{Site, Strike, files_like};

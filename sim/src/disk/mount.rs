@@ -76,7 +76,11 @@ impl Mount {
         let place = target.place(call, &mut state);
         state.sites.called(place);
         if !state.loses_power(place) {
-            return uncharged(|| operation(&mut state, place));
+            return uncharged(|| {
+                let result = operation(&mut state, place);
+                state.sample_crash(place);
+                result
+            });
         }
         if has_effect(call) {
             _ = uncharged(|| operation(&mut state, place));

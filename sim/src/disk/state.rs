@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use crate::clock::nanos;
 use crate::context;
+use crate::disk::crash::Crash;
+use crate::disk::crash_images::CrashImages;
 use crate::disk::directory::{Directory, FileId};
 use crate::disk::fault::{Faults, Stall};
 use crate::disk::fault_sites::{Kind, Place, Sites, Strike};
 use crate::disk::misdirected_writes::Stray;
 use crate::disk::timing::Timing;
-use crate::disk::torn_writes::{Decision, Image, Survival};
+use crate::disk::torn_writes::Image;
 use crate::random::{Draw, Key, Stream, Streams};
 use crate::runtime::in_blocking_time;
 
@@ -52,6 +54,7 @@ pub(super) struct State {
     pub(super) is_damaged: bool,
     pub(super) strays: Vec<Stray>,
     pub(super) sites: Sites,
+    pub(super) crash_images: CrashImages,
     busy_until: u64,
     next_file: u64,
 }
@@ -105,6 +108,7 @@ impl State {
             is_damaged: false,
             strays: Vec::new(),
             sites: Sites::default(),
+            crash_images: CrashImages::default(),
             busy_until: 0,
             next_file: 0,
         }
@@ -269,28 +273,18 @@ impl State {
     pub(super) fn power_loss(&mut self) {
         self.counters.crashes += 1;
         self.forget_unsynced();
-        let (streams, crash) = (crate::branch::streams(self.streams), self.counters.crashes);
-        let key = self.key.text("crash").number(crash);
-        let draw = |what: &str, a: u64, b: u64| {
-            streams.draw(Stream::Disk, key.text(what).number(a).number(b))
-        };
-        self.directory.crash(|index| draw("name", index as u64, 0));
-        let per_million =
-            u32::try_from(draw("survival", 0, 0).below(5)).expect("below 5") * 250_000;
+        let crash = self.crash(self.key.text("crash").number(self.counters.crashes));
+        crash.hit_directory(&mut self.directory);
         for (file, stored) in &mut self.files {
-            let draw = |decision| match decision {
-                Decision::Length(part) => draw("length", file.0, part),
-                Decision::Sector(sector) => draw("sector", file.0, sector as u64),
-                Decision::Intermediate { sector, version } => {
-                    let key = key.text("version").number(file.0).number(sector as u64);
-                    streams.draw(Stream::Disk, key.number(version as u64))
-                }
-            };
-            stored.image.crash(Survival { per_million, draw });
+            crash.hit_file(*file, &mut stored.image);
             stored.cached_bits.clear();
         }
         self.kill();
         self.be_idle();
+    }
+
+    pub(super) fn crash(&self, key: Key) -> Crash {
+        Crash { streams: crate::branch::streams(self.streams), key }
     }
 
     /// Resets `busy_until`, so that new operations do not queue behind earlier ones.

@@ -12,7 +12,7 @@ use crate::random::Draw;
 
 const SECTOR: usize = SECTOR_BYTES as usize;
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Image {
     current: Vec<u8>,
     durable_len: usize,
@@ -21,7 +21,7 @@ pub(super) struct Image {
     lengths: Vec<LengthChange>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct LengthChange {
     from: usize,
     to: usize,
@@ -38,7 +38,7 @@ enum Cause {
 }
 
 /// A sector written since the last sync.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Pending {
     /// The durable content, padded with zeros.
     durable: Box<[u8; SECTOR]>,
@@ -66,6 +66,14 @@ pub(super) enum Decision {
 }
 
 impl Image {
+    pub(super) fn from_durable(bytes: Vec<u8>) -> Self {
+        Self { durable_len: bytes.len(), current: bytes, ..Self::default() }
+    }
+
+    pub(super) fn into_bytes(self) -> Vec<u8> {
+        self.current
+    }
+
     pub(super) fn len(&self) -> usize {
         self.current.len()
     }

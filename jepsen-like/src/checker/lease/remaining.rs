@@ -43,7 +43,8 @@ pub(super) fn check(
         if asked.ttl < 0 {
             continue;
         }
-        let life = lives.get(asked.lease);
+        // The renewals of an id that was granted again are unknown.
+        let life = lives.get(asked.lease).filter(|life| life.grant.is_some());
         if let (Some(before), Some(life)) = (last.get(&asked.lease), life)
             && asked.ttl > before.ttl
             && before.end < asked.call

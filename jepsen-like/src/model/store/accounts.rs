@@ -83,6 +83,12 @@ impl Accounts {
         self.users.get(user).is_some_and(|user| user.tokens_valid_since <= auth_revision)
     }
 
+    /// The highest auth revision at which `user` can have had this password.
+    pub(crate) fn last_revision_with(&self, user: &str, password: &str) -> u64 {
+        let changed = self.users.get(user).filter(|_| self.password(user) != Some(password));
+        changed.map_or(self.revision, |user| user.tokens_valid_since - 1)
+    }
+
     /// Lists all users, roles and permissions.
     pub fn grants(&self) -> Vec<Grant> {
         let mut pairs: Vec<_> = self.roles.keys().map(|role| (None, Some(role))).collect();

@@ -8,7 +8,7 @@ use jepsen_like::history::Micros;
 use jepsen_like::workload::World;
 use sim::cluster::{CERTIFICATE_USER, Record};
 
-use crate::plan::{Actor, Plan};
+use crate::plan::{Actor, ClusterPlan, Plan};
 use crate::run::checks::findings::{DETAILS, Findings};
 use crate::run::checks::judge::micros;
 use crate::run::cluster::config::token_ttl;
@@ -46,6 +46,7 @@ impl Callers {
         let limits = Limits {
             may_disable_auth: is_free && !cluster.certifies_clients() && dice.percent(40),
             may_raise_alarms: is_free && dice.percent(40),
+            may_crowd: is_free && is_fast(cluster) && !plan.sets_quota(),
             ttl_min: i64::MIN,
         };
         let caller = Caller {
@@ -109,17 +110,20 @@ impl Callers {
     fn end_of_health(&self, plan: &Plan, members: &Members) -> Duration {
         let (cluster, origin) = (&plan.cluster, members.world.trace().origin().true_time());
         let end = origin + plan.steps.first().map_or(plan.duration, |step| *step.at.start());
-        let is_fast = cluster.speeds.is_default()
-            && cluster.deadline.is_zero()
-            && cluster.sizes.extra_syncs() == 0
-            && !cluster.has(Actor::Settings);
         let has_fault = members.log.from(0).first().is_some_and(|fault| fault.from < end);
         let has_election = members.cluster.observed().look_from(0, |records| {
             let mut during = records.iter().filter(|it| (self.began..end).contains(&it.time));
             during.any(|it| matches!(it.observation, Observation::Role { is_candidate: true, .. }))
         });
-        if is_fast && !has_fault && !has_election { end } else { Duration::ZERO }
+        if is_fast(cluster) && !has_fault && !has_election { end } else { Duration::ZERO }
     }
+}
+
+fn is_fast(cluster: &ClusterPlan) -> bool {
+    cluster.speeds.is_default()
+        && cluster.deadline.is_zero()
+        && cluster.sizes.extra_syncs() == 0
+        && !cluster.has(Actor::Settings)
 }
 
 fn state_loads(members: &Members) -> Vec<Micros> {

@@ -6,6 +6,7 @@ pub(super) mod audit_logs;
 pub(super) mod background_work;
 pub(super) mod backups;
 pub(super) mod change_site;
+pub(super) mod crash_recovery;
 mod effective_membership;
 pub(super) mod final_membership;
 pub(super) mod findings;

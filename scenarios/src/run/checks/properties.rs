@@ -18,6 +18,9 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "clean stop" => {
             "A member stops on request, and its database then contains every applied entry."
         }
+        "crash recovery" => {
+            "After a power loss in any disk call, a member starts with its promises and the model's state."
+        }
         "model" => {
             "Each answer is the model's answer in some state between the call and its return."
         }
