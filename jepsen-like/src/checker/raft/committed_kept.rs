@@ -8,7 +8,8 @@
 //! There are four exceptions:
 //!
 //! - A voter whose disk was lost may start with an empty log, if the cluster no longer depends on the lost entries.
-//!   detcd allows this only for a member of the initial cluster that never published its name.
+//!   detcd allows this only for a member of the initial cluster that never published its name. Observations do
+//!   not show names, so the simulator checks that.
 //! - A member that never was a voter may start with an empty log after its disk was lost, because no quorum has counted
 //!   that member. detcd allows this only if the current leader has no record of the member's log or name.
 //! - A former leader may remove an entry from a member outside the quorum that committed it. For example, an entry of
@@ -47,10 +48,7 @@ impl Property for CommittedKept {
             Fact::Membership { voters, .. } => self.ever_voters.extend(voters.iter().flatten()),
             Fact::Started { last_log, .. } => {
                 let is_erased = self.damaged.remove(&seen.member) && *last_log == LogId::default();
-                // Entry 1 is the first leader's empty entry, and the lineage precedes all names. So entry 3 is the first
-                // that may have published the member's name.
-                let has_just_begun = known.of(seen.member).applied <= Some(2);
-                let is_dispensable = has_just_begun && self.is_dispensable(seen.member, known);
+                let is_dispensable = self.is_dispensable(seen.member, known);
                 if is_erased && (is_dispensable || self.was_never_voter(seen.member)) {
                     self.held.remove(&seen.member);
                 }

@@ -312,11 +312,6 @@ fn a_lost_disk_is_accepted_only_after_the_other_voters_committed_in_a_later_term
         ]
     };
     told(&facts(durable(5, 2), Fact::Damaged)).is_legal();
-    let mut published = facts(durable(5, 2), Fact::Damaged).to_vec();
-    published.insert(7, (2, applied(5, 2, 0)));
-    told(&published).is_legal();
-    published.splice(8..8, [(1, durable(5, 3)), (3, durable(5, 3)), (2, applied(5, 3, 0))]);
-    breaks(&published, "COMMITTED_KEPT", &["index 1 of term 3"]);
     breaks(&facts(durable(3, 1), Fact::Damaged), "COMMITTED_KEPT", &["index 1 of term 3"]);
     breaks(&facts(durable(5, 2), Fact::Stopped), "COMMITTED_KEPT", &["index 1 of term 3"]);
 }

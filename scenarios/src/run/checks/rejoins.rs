@@ -46,11 +46,7 @@ impl Liveness {
 /// Erases the damaged disk of a member that has never published its name, as the manual advises. A leader cannot tell
 /// such files from those of an earlier cluster with the same flags.
 fn erase_if_unnamed(members: &Members, member: usize) {
-    let id = members.id(member);
-    let publishes = |record: &Record| match &record.observation {
-        Observation::Applied { command, .. } => published_member(command) == id,
-        _ => false,
-    };
+    let publishes = |record: &Record| publishes(record, members.id(member));
     if members.disks.is_damaged(member)
         && !members.disks.is_lost(member)
         && members.is_up(member)
@@ -58,6 +54,10 @@ fn erase_if_unnamed(members: &Members, member: usize) {
     {
         lose_disk(members, member);
     }
+}
+
+fn publishes(record: &Record, id: Option<u64>) -> bool {
+    matches!(&record.observation, Observation::Applied { command, .. } if id.is_some() && published_member(command) == id)
 }
 
 /// Counts the members that serve again as intact, so that the next one may lose its disk.
@@ -86,23 +86,71 @@ pub(crate) fn is_fresh(start: &Record, records: &[Record]) -> bool {
         && records.iter().find(is_creation).map(time) > records.iter().rfind(is_promise).map(time)
 }
 
-/// The first start after a lost disk whose state is not [fresh](is_fresh). `COMMITTED_KEPT` judges an empty log.
+/// The first start after a lost disk whose state is not [fresh](is_fresh). A member may start without a state only if
+/// it has never applied the publication of its name.
 pub(crate) fn first_stale(
+    id: impl Fn(usize) -> Option<u64>,
     records: &[Record],
     faults: &[FaultRecord],
 ) -> Option<(Duration, String)> {
     faults.iter().find_map(|fault| {
         let member = fault.member.filter(|_| fault.outage == Some(Outage::DiskLoss))?;
-        let mut later = records.iter().filter(|it| it.member == member && it.time > fault.from);
-        let start = later.find(|it| matches!(it.observation, Observation::Started { .. }))?;
-        let has_state = matches!(start.observation, Observation::Started { applied: 1.., .. });
-        (has_state && !is_fresh(start, records)).then(|| {
-            (
-                start.time,
-                format!(
-                    "member {member} rejoins without a vote, or with a state from before its loss"
-                ),
-            )
-        })
+        let own = || records.iter().filter(|it| it.member == member);
+        let start = own().find(|it| {
+            it.time > fault.from && matches!(it.observation, Observation::Started { .. })
+        })?;
+        let problem = match start.observation {
+            Observation::Started { applied: 1.., .. } => (!is_fresh(start, records))
+                .then_some("rejoins without a vote, or with a state from before its loss"),
+            _ => own()
+                .any(|it| it.time < fault.from && publishes(it, id(member)))
+                .then_some("starts without its log, although it had published its name"),
+        };
+        Some((start.time, format!("member {member} {}", problem?)))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use detcd_api::peer;
+    use prost::Message;
+
+    use super::*;
+    use crate::run::faults::fault_log::Place;
+
+    /// Member 1 has the id 1. It applies the name of `published`, loses its disk, and starts without a log.
+    fn is_stale(published: u64) -> bool {
+        let name = peer::MemberAttributes { id: published, name: "n".into(), ..Default::default() };
+        let command = Some(peer::command::Command::MemberAttributes(name));
+        let command = peer::Command { command, requester: None }.encode_to_vec().into();
+        let applied = Observation::Applied { index: 9, term: 1, revision: 1, digest: 0, command };
+        let started = Observation::Started {
+            applied: 0,
+            last_log: 0,
+            last_term: 0,
+            torn_tail_bytes: 0,
+            vote: None,
+            committed: 0,
+            committed_term: 0,
+        };
+        let records = [(1, applied), (3, started)].map(|(seconds, observation)| {
+            let time = Duration::from_secs(seconds);
+            Record { time, member: 1, incarnation: 1, observation, witness: None }
+        });
+        let loss = FaultRecord {
+            from: Duration::from_secs(2),
+            to: None,
+            place: Place::Disk,
+            member: Some(1),
+            outage: Some(Outage::DiskLoss),
+            text: String::new(),
+        };
+        first_stale(|_| Some(1), &records, &[loss]).is_some()
+    }
+
+    #[test]
+    fn only_a_member_without_a_published_name_may_start_without_its_log() {
+        assert!(is_stale(1));
+        assert!(!is_stale(2));
+    }
 }

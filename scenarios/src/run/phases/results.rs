@@ -107,7 +107,9 @@ impl Run {
             self.findings.add_at(at, "undetected damage", message);
         }
         let faults = self.members.log.from(0);
-        if let Some((at, message)) = rejoins::first_stale(records, &faults) {
+        if let Some((at, message)) =
+            rejoins::first_stale(|it| self.members.id(it), records, &faults)
+        {
             self.findings.add_at(at, "rejoin", message);
         }
         let tally = self.recorder.tally();
