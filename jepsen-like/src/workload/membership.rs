@@ -8,7 +8,7 @@ use std::time::Duration;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::{
     Member, MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest,
-    MoveLeaderRequest,
+    MemberUpdateRequest, MoveLeaderRequest,
 };
 use tonic::Status;
 
@@ -69,6 +69,15 @@ impl<W: World> Operator<W> {
                 Asked::Unknown
             }
         }
+    }
+
+    /// Sets the peer URLs that `member` already has. Returns whether the update has succeeded.
+    pub async fn confirm_urls(&mut self, via: usize, member: &Member) -> bool {
+        let Some(client) = self.session.caller(via, CONNECT_PATIENCE).await else { return false };
+        let request = MemberUpdateRequest { id: member.id, peer_ur_ls: member.peer_ur_ls.clone() };
+        let mut cluster = client.cluster();
+        let updating = cluster.member_update(request);
+        matches!(self.session.machine().timeout(CONNECT_PATIENCE, updating).await, Ok(Ok(_)))
     }
 
     /// Reads the member list linearizably through the member `via`; `None` if the request fails.

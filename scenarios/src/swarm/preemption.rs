@@ -11,5 +11,5 @@ pub(super) fn draw(mut dice: Dice, duration: Duration) -> Option<Step> {
     let who = dice.pick(&[Who::All, Who::All, Who::Leader, Who::Any]).clone();
     // Awaited events lengthen a run, so the fault lasts longer than the plan. Healing ends it.
     let action = Action::Machine(who, MachineFault::Preempt { lasting: Duration::from_secs(60) });
-    dice.percent(20).then_some(Step { at: at..=at, action })
+    dice.percent(30).then_some(Step { at: at..=at, action })
 }

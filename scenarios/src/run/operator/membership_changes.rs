@@ -257,6 +257,22 @@ impl ChangeExecutor {
                 .count_skipped(order.kind(), "the change was refused, or its outcome is unknown");
         }
         tracing::info!(target: "scenario", ?order, ?end, "membership change ended");
+        if end == Some(End::Done) && self.dice.percent(50) {
+            self.update_any().await;
+        }
+    }
+
+    /// An update of a member's URLs must change nothing else.
+    async fn update_any(&mut self) -> Option<()> {
+        let via = self.changes.members.endpoints.pick(&mut self.dice);
+        let mut members = self.operator.list(via).await?;
+        if members.iter().any(|it| it.is_learner) && self.dice.percent(50) {
+            members.retain(|it| it.is_learner);
+        }
+        self.operator.confirm_urls(via, self.dice.pick(&members)).await.then_some(())?;
+        let problem = self.changes.differs(&self.operator.list(via).await?)?;
+        self.changes.findings.add("membership", format!("after an update, {problem}"));
+        None
     }
 
     async fn add(&mut self, newcomer: &Newcomer, is_learner: bool) -> Option<End> {

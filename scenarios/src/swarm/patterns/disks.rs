@@ -43,6 +43,14 @@ impl Patterns {
         self.write_sectors();
         self.now += self.dice.between(0..=40);
         self.step(step);
+        if self.dice.percent(50) {
+            // The running member then reads all its rows, while another fault may keep its peers away.
+            let (other, lasting) = (self.remember(&["any"]), self.any_time());
+            self.hit(&other, lasting);
+            let task = self.pick(&["hash", "defragment", "save-snapshot"]);
+            self.step(format!("{task} {name}"));
+            self.now += lasting;
+        }
         self.wait(1);
         self.now += self.crash(&name);
         self.wait(2);
