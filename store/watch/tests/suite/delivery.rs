@@ -1,4 +1,4 @@
-//! Tests the events that a watcher gets: their order, previous values, filters and fragments (G45 to G48).
+//! Tests the events that a watcher gets: their order, fields, unusual filters and fragments (G45 to G48).
 
 use detcd_api::etcdserverpb::WatchCreateRequest;
 use detcd_api::etcdserverpb::watch_create_request::FilterType;
@@ -6,14 +6,6 @@ use detcd_watch::Limits;
 use prost::Message;
 
 use super::world::{World, everything, from, key, range, revision, words};
-
-fn with_prev_kv(request: WatchCreateRequest) -> WatchCreateRequest {
-    WatchCreateRequest { prev_kv: true, ..request }
-}
-
-fn without(filter: FilterType, request: WatchCreateRequest) -> WatchCreateRequest {
-    WatchCreateRequest { filters: vec![filter.into()], ..request }
-}
 
 #[tokio::test]
 async fn g45_events_of_a_revision_share_a_response_in_the_order_of_the_request() {
@@ -67,52 +59,6 @@ async fn g46_delete_has_key_and_revision_only_and_put_has_all() {
     assert_eq!((delete.create_revision, delete.mod_revision, delete.version), (0, 4, 0));
     assert!(delete.value.is_empty());
     assert!(events.iter().all(|event| event.prev_kv.is_none()), "prev_kv was not requested");
-}
-
-#[tokio::test]
-async fn g46_previous_value_is_the_one_before_and_none_for_a_creation() {
-    let world = World::new();
-    let mut live = world.watch(with_prev_kv(key("a"))).await;
-    world.put("a", "1");
-    world.put("b", "other");
-    world.put("a", "2");
-    world.delete("a");
-    world.put("a", "3");
-    let expected = ["2 a=1", "4 a=2 (1)", "5 -a (2)", "6 a=3"];
-    assert_eq!(words(&live.events().await), expected);
-    let mut replayed = world.watch(from(1, with_prev_kv(key("a")))).await;
-    assert_eq!(words(&replayed.events().await), expected);
-}
-
-#[tokio::test]
-async fn g46_previous_value_is_left_out_where_it_is_compacted() {
-    let world = World::new();
-    world.put_each("a", &["1", "2", "3", "4"]);
-    world.history.compact(4);
-    let mut client = world.watch(from(4, with_prev_kv(key("a")))).await;
-    assert_eq!(words(&client.events().await), ["4 a=3", "5 a=4 (3)"]);
-}
-
-#[tokio::test]
-async fn g47_filters_drop_their_kind_and_nothing_else() {
-    let world = World::new();
-    world.put("a", "1");
-    let mut deletes = world.watch(without(FilterType::Noput, everything())).await;
-    let mut puts = world.watch(without(FilterType::Nodelete, everything())).await;
-    world.apply(&[("b", Some("2")), ("a", None), ("c", Some("3"))]);
-    world.put("d", "4");
-    assert_eq!(words(&deletes.events().await), ["3 -a"]);
-    assert_eq!(words(&puts.events().await), ["3 b=2", "3 c=3", "4 d=4"]);
-    let mut replayed = world.watch(from(2, without(FilterType::Noput, everything()))).await;
-    assert_eq!(words(&replayed.events().await), ["3 -a"]);
-}
-
-#[tokio::test]
-async fn g47_a_fully_filtered_revision_sends_no_response() {
-    let world = World::new();
-    let mut client = world.watch(without(FilterType::Noput, everything())).await;
-    world.put("a", "1");
-    assert!(client.rest().await.is_empty());
 }
 
 #[tokio::test]

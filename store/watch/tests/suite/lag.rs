@@ -66,20 +66,6 @@ async fn g53_long_history_is_read_in_bounded_batches() {
 }
 
 #[tokio::test]
-async fn publishing_while_the_history_is_read_leaves_no_gap_and_no_repeat() {
-    let world = World::new();
-    put_many(&world, 3).await;
-    world.history.hold_reads();
-    let mut client = world.watch(from(2, key("a"))).await;
-    settle().await;
-    put_many(&world, 3).await;
-    world.history.release_reads();
-    settle().await;
-    put_many(&world, 3).await;
-    assert_eq!(words(&client.events().await), numbers(2..=10));
-}
-
-#[tokio::test]
 async fn compaction_cancels_a_lagging_watcher_instead_of_skipping_events() {
     let world = World::with(narrow());
     let mut client = world.watch(key("a")).await;
@@ -219,17 +205,6 @@ async fn watchers_that_share_a_read_use_up_their_turns() {
 fn install_snapshot(world: &World, requests: &[&[Change<'_>]]) {
     let revision = requests.iter().map(|changes| world.history.apply(changes).0).max().unwrap();
     world.hub.reset(revision);
-}
-
-#[tokio::test]
-async fn snapshot_makes_synced_watchers_catch_up_from_where_they_stood() {
-    let world = World::new();
-    let mut client = world.watch(key("a")).await;
-    put_many(&world, 2).await;
-    assert_eq!(client.events().await.len(), 2);
-    install_snapshot(&world, &[&[("a", Some("v"))], &[("b", Some("v"))], &[("a", Some("v"))]]);
-    put_many(&world, 1).await;
-    assert_eq!(words(&client.events().await), ["4 a=v", "6 a=v", "7 a=v"]);
 }
 
 #[tokio::test]

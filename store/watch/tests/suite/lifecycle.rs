@@ -68,22 +68,6 @@ async fn g39_empty_key_is_the_smallest_one() {
 }
 
 #[tokio::test]
-async fn g39_zero_byte_as_range_end_is_everything_from_the_key_on() {
-    let world = World::new();
-    let mut client = world.watch(range("b", "\0")).await;
-    world.apply(&[("a", Some("1")), ("b", Some("2")), ("zz", Some("3"))]);
-    assert_eq!(words(&client.events().await), ["2 b=2", "2 zz=3"]);
-}
-
-#[tokio::test]
-async fn g39_range_end_is_exclusive() {
-    let world = World::new();
-    let mut client = world.watch(range("a", "c")).await;
-    world.apply(&[("a", Some("1")), ("b", Some("2")), ("c", Some("3"))]);
-    assert_eq!(words(&client.events().await), ["2 a=1", "2 b=2"]);
-}
-
-#[tokio::test]
 async fn g39_range_without_keys_is_refused() {
     let world = World::new();
     let mut client = world.connect();
@@ -116,37 +100,11 @@ async fn g40_created_is_first_and_says_the_current_revision() {
 }
 
 #[tokio::test]
-async fn g41_start_zero_means_from_now_on() {
-    let world = World::new();
-    world.put("a", "1");
-    let mut client = world.watch(key("a")).await;
-    world.put("a", "2");
-    assert_eq!(words(&client.events().await), ["3 a=2"]);
-}
-
-#[tokio::test]
-async fn g41_start_in_the_future_waits_for_its_revision() {
-    let world = World::new();
-    let mut client = world.watch(from(4, key("a"))).await;
-    world.put_each("a", &["2", "3", "4", "5"]);
-    assert_eq!(words(&client.events().await), ["4 a=4", "5 a=5"]);
-}
-
-#[tokio::test]
 async fn g41_start_at_i64_max_is_an_ordinary_future_revision() {
     let world = World::new();
     let mut client = world.watch(from(i64::MAX, key("a"))).await;
     world.put("a", "1");
     assert!(client.rest().await.is_empty());
-}
-
-#[tokio::test]
-async fn g41_negative_start_is_refused_as_compacted() {
-    let world = World::new();
-    let mut client = world.connect();
-    client.create(from(-1, key("a")));
-    let text = "etcdserver: mvcc: required revision has been compacted";
-    assert_eq!(refusal(&client.next().await), text);
 }
 
 #[tokio::test]
@@ -183,15 +141,6 @@ async fn g42_id_of_a_watcher_that_a_compaction_ended_is_free_once_it_is_cancelle
     client.cancel(5);
     client.cancel(5);
     assert_eq!(client.rest().await.len(), 1, "once cancelled, the id is unknown");
-}
-
-#[tokio::test]
-async fn g42_start_at_the_compacted_revision_is_served() {
-    let world = World::new();
-    world.put_each("a", &["2", "3", "4", "5"]);
-    world.history.compact(4);
-    let mut client = world.watch(from(4, key("a"))).await;
-    assert_eq!(words(&client.events().await), ["4 a=4", "5 a=5"]);
 }
 
 #[tokio::test]

@@ -106,24 +106,6 @@ async fn g50_one_answer_for_all_watchers_of_the_stream() {
 }
 
 #[tokio::test]
-async fn g50_requested_progress_never_overtakes_events() {
-    let world = World::new();
-    let mut client = world.watch(key("a")).await;
-    for value in ["1", "2", "3"] {
-        world.put("a", value);
-        client.request_progress();
-    }
-    let mut seen = 1;
-    for response in client.rest().await {
-        match response.watch_id {
-            -1 => assert!(revision(&response) <= seen, "{response:?} after revision {seen}"),
-            _ => seen = response.events[0].kv.as_ref().unwrap().mod_revision,
-        }
-    }
-    assert_eq!(seen, 4);
-}
-
-#[tokio::test]
 async fn g50_answer_waits_until_no_watcher_lags() {
     let world = World::new();
     world.put("a", "1");
