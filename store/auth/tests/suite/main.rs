@@ -1,7 +1,6 @@
-//! Tests of tokens, alone and in a simulated cluster.
+//! Tests of passwords and tokens.
 
 #![expect(clippy::unwrap_used, reason = "a failed test panics")]
 
 mod jwt;
-mod jwt_cluster;
 mod secrets;

@@ -1,8 +1,11 @@
-//! Uses tokens on a member that is cut off, and that later learns of a new password only from a snapshot.
+//! Which members accept a token, and for how long (G80, G81; E41, E43).
+
+use std::time::Duration;
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::*;
 use detcd_node::auth::{ACCEPTS_LOCAL_TOKEN, LOCAL_TOKEN_PREFIX};
+use detcd_node::config::{AuthToken, JwtOptions};
 use tonic::Request;
 
 use crate::operator::*;
@@ -34,6 +37,46 @@ async fn status(api: &Api, token: &str) -> Result<(), Error> {
 async fn read(api: &Api, token: &str) -> Result<(), Error> {
     let request = RangeRequest { serializable: true, ..RangeRequest::key("key") };
     api.kv().range(signed(token, request)).await.map(drop).map_err(known)
+}
+
+async fn write(api: &Api, token: &str) -> Result<(), Error> {
+    api.kv().put(signed(token, PutRequest::new("key", ""))).await.map(drop).map_err(known)
+}
+
+#[test]
+fn g80_every_member_accepts_a_jwt_until_it_expires_or_the_auth_revision_changes() {
+    const TTL_MS: u64 = 60_000;
+    let jwt = JwtOptions {
+        method: "HS256".to_owned(),
+        public_key: Vec::new(),
+        private_key: b"every member has this secret".to_vec(),
+        ttl: Duration::from_millis(TTL_MS),
+    };
+    operate(1, settings(3, |it| it.auth_token = AuthToken::Jwt(jwt)), async |op| {
+        let (leader, follower) = (op.ready().await, op.api(3).await);
+        enable_auth(&leader).await;
+        wait(COMMIT_MS).await;
+        let old = log_in(&leader, "first").await.unwrap();
+        for member in 1..=3 {
+            assert_eq!(write(&op.api(member).await, &old).await, Ok(()));
+        }
+        op.cluster.kill(2);
+        wait(1_000).await;
+        op.cluster.restart(2);
+        op.await_service(2).await;
+        assert_eq!(write(&op.api(2).await, &old).await, Ok(()), "after a restart");
+
+        let role = AuthRoleAddRequest { name: "new".to_owned() };
+        follower.auth().role_add(signed(&old, role)).await.unwrap();
+        assert_eq!(write(&leader, &old).await, Err(Error::AuthOldRevision));
+
+        let new = log_in(&follower, "first").await.unwrap();
+        assert_eq!(write(&leader, &new).await, Ok(()));
+        wait(TTL_MS + 1_000).await;
+        for member in 1..=3 {
+            assert_eq!(write(&op.api(member).await, &new).await, Err(Error::InvalidAuthToken));
+        }
+    });
 }
 
 #[test]
