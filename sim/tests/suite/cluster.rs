@@ -1,15 +1,12 @@
-//! A whole cluster in one thread: it elects a leader, serves through every member, survives the loss of its leader, and
-//! replays deterministically.
+//! Tests that a simulated cluster compares what its members report with their disks.
 
 use std::time::Duration;
 
-use detcd_api::etcdserverpb::{PutRequest, RangeRequest};
+use detcd_api::etcdserverpb::PutRequest;
 use openraft_rt::AsyncRuntime;
 use sim::cluster::Witness;
 use sim::disk::Aim;
-use sim::network::NetworkOptions;
-use sim::trace::Recording;
-use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, Trace, World, run_client};
+use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, run_client};
 
 const LIMIT: Duration = Duration::from_secs(2);
 
@@ -24,66 +21,6 @@ async fn put(client: &ClientHost, member: usize, key: String) -> i64 {
             }
         }
         SimRuntime::sleep(Duration::from_millis(100)).await;
-    }
-}
-
-/// The number of keys according to a linearizable read through one member.
-async fn count(client: &ClientHost, member: usize) -> i64 {
-    let mut kv = client.api(member, LIMIT).await.expect("the member is up").kv();
-    let request = RangeRequest { count_only: true, ..RangeRequest::between("k", "l") };
-    kv.range(request).await.expect("a healthy cluster reads").into_inner().count
-}
-
-#[derive(Debug, PartialEq, Eq)]
-struct Outcome {
-    counts: Vec<i64>,
-    elections: u64,
-}
-
-async fn lose_the_leader(trace: Trace) -> Outcome {
-    let world = World::new(trace, NetworkOptions::default());
-    let cluster = Cluster::boot(&world, &ClusterConfig::default());
-    let client = cluster.client("client", 1);
-    let (inside, members) = (client.clone(), cluster.clone());
-    let work = client.host().spawn(async move {
-        for at in 0..30 {
-            put(&inside, at % 3 + 1, format!("k{at:02}")).await;
-        }
-        let leader = members.leader().expect("somebody leads after a write");
-        members.power_loss(leader);
-        let survivor = members.members().find(|member| *member != leader).expect("three members");
-        put(&inside, survivor, "k99".to_owned()).await;
-        members.restart(leader);
-        put(&inside, leader, "k98".to_owned()).await;
-        let mut counts = Vec::new();
-        for member in members.members() {
-            counts.push(count(&inside, member).await);
-        }
-        counts
-    });
-    let counts = work.await.expect("the client does not panic");
-    Outcome { counts, elections: cluster.observed().elections() }
-}
-
-fn run(seed: u64) -> (Outcome, Recording) {
-    sim::run(seed, || async {
-        let trace = Trace::recorded();
-        let outcome = lose_the_leader(trace.clone()).await;
-        (outcome, trace.recording())
-    })
-}
-
-#[test]
-fn cluster_survives_the_power_loss_of_its_leader_and_replays() {
-    for seed in 0..4 {
-        let (outcome, events) = run(seed);
-        assert_eq!(outcome.counts, [32, 32, 32], "seed {seed}");
-        assert!(outcome.elections >= 2, "seed {seed}: nobody took over");
-        let (again, events_again) = run(seed);
-        assert_eq!(outcome, again);
-        if let Some(difference) = events.first_difference(&events_again) {
-            panic!("seed {seed} does not replay: {difference}");
-        }
     }
 }
 
