@@ -24,7 +24,7 @@ pub fn index_text(campaign: &Campaign) -> String {
         put!(&mut out, "program {program}\n");
     }
     put!(&mut out, "command: {}\n", campaign.command);
-    floors(&mut out, campaign);
+    minimum_counts(&mut out, campaign);
     scenarios(&mut out, campaign);
     failures(&mut out, campaign);
     coverage(&mut out, campaign);
@@ -41,7 +41,7 @@ fn section(out: &mut String, title: &str, columns: &[&str], rows: Vec<Vec<String
     text_table::aligned(out, &Table { columns, rows });
 }
 
-fn floors(out: &mut String, campaign: &Campaign) {
+fn minimum_counts(out: &mut String, campaign: &Campaign) {
     let row = |minimum: &crate::record::MinimumCount| {
         let mark = if minimum.holds() { "" } else { "TOO FEW" };
         vec![

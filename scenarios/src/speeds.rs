@@ -40,7 +40,12 @@ impl Speeds {
     /// In the worst case, leader and follower sync one after the other, and each sync waits for two database syncs on
     /// the same disk.
     pub fn slack(&self) -> Duration {
-        longest(self.round_trip.as_ref()) * 3 + self.syncs(6) + self.transfer(REQUEST_BYTES)
+        longest(self.round_trip.as_ref()) * 3 + self.disk_waits(1) + self.transfer(REQUEST_BYTES)
+    }
+
+    /// The part of [`Self::slack`] that is due to disks, `count` times.
+    pub(crate) fn disk_waits(&self, count: u32) -> Duration {
+        self.syncs(6 * count)
     }
 
     /// How much longer `count` syncs may take than on a fast disk.

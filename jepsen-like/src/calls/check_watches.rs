@@ -65,8 +65,8 @@ pub(super) fn check(
     Ok(())
 }
 
-fn require(holds: bool, summary: &'static str, subject: &impl std::fmt::Debug) -> Checked {
-    if holds { Ok(()) } else { Err((summary, format!("{subject:?}"))) }
+fn require(holds: bool, summary: &'static str, culprit: &impl std::fmt::Debug) -> Checked {
+    if holds { Ok(()) } else { Err((summary, format!("{culprit:?}"))) }
 }
 
 fn range(request: &WatchCreateRequest) -> (Blob, Blob) {

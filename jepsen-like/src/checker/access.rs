@@ -169,9 +169,9 @@ mod tests {
     const DENIED: &str = "etcdserver: permission denied";
 
     #[derive(Default)]
-    struct Story(History);
+    struct HistoryBuilder(History);
 
-    impl Story {
+    impl HistoryBuilder {
         fn access(&mut self, time: Micros, record: AccessRecord) {
             self.0.push(Event::Access(AccessLine { time, record }));
         }
@@ -221,47 +221,47 @@ mod tests {
             (41, 45, true, Some("NOT_ADMITTED_UNPERMITTED")),
             (41, 45, false, None),
         ] {
-            let mut story = Story::default();
-            story.change(1, true, 10, Some(20));
-            story.change(2, false, 30, Some(40));
-            story.put(1, call, end, is_admitted);
-            assert_eq!(story.guarantee(), guarantee, "{call}..{end} {is_admitted}");
+            let mut example = HistoryBuilder::default();
+            example.change(1, true, 10, Some(20));
+            example.change(2, false, 30, Some(40));
+            example.put(1, call, end, is_admitted);
+            assert_eq!(example.guarantee(), guarantee, "{call}..{end} {is_admitted}");
         }
     }
 
     #[test]
     fn a_change_without_an_answer_may_take_effect_at_any_time() {
-        let mut story = Story::default();
-        story.change(1, true, 10, None);
-        story.change(2, false, 30, Some(40));
-        story.put(1, 100, 110, true);
-        assert_eq!(story.guarantee(), None);
-        story.put(2, 1, 2, true);
-        assert_eq!(story.guarantee(), Some("NOT_ADMITTED_UNPERMITTED"));
+        let mut example = HistoryBuilder::default();
+        example.change(1, true, 10, None);
+        example.change(2, false, 30, Some(40));
+        example.put(1, 100, 110, true);
+        assert_eq!(example.guarantee(), None);
+        example.put(2, 1, 2, true);
+        assert_eq!(example.guarantee(), Some("NOT_ADMITTED_UNPERMITTED"));
     }
 
     #[test]
     fn concurrent_grant_and_revocation_allow_both_outcomes() {
-        let mut story = Story::default();
-        story.change(1, true, 10, Some(30));
-        story.change(2, false, 20, Some(40));
-        story.put(1, 100, 110, true);
-        story.put(2, 100, 110, false);
-        assert_eq!(story.guarantee(), None);
+        let mut example = HistoryBuilder::default();
+        example.change(1, true, 10, Some(30));
+        example.change(2, false, 20, Some(40));
+        example.put(1, 100, 110, true);
+        example.put(2, 100, 110, false);
+        assert_eq!(example.guarantee(), None);
     }
 
     #[test]
     fn only_denials_are_inconclusive_after_enough_permission_changes() {
         // Without an acknowledged permission change, it is normal that every request is denied.
-        let mut story = Story::default();
+        let mut example = HistoryBuilder::default();
         for op in 0..OPERATIONS_TELLING as u64 {
-            story.put(op, op, op, false);
+            example.put(op, op, op, false);
         }
-        let verdict = |story: &Story| check(&story.0, &story.0.operations());
-        assert_eq!(verdict(&story), Verdict::Pass);
+        let verdict = |example: &HistoryBuilder| check(&example.0, &example.0.operations());
+        assert_eq!(verdict(&example), Verdict::Pass);
         for change in 0..CHANGES_TELLING as u64 {
-            story.change(change, false, 1_000 + change, Some(1_000 + change));
+            example.change(change, false, 1_000 + change, Some(1_000 + change));
         }
-        assert!(matches!(verdict(&story), Verdict::Inconclusive { .. }));
+        assert!(matches!(verdict(&example), Verdict::Inconclusive { .. }));
     }
 }

@@ -61,19 +61,20 @@ pub(crate) fn report(
     let Record { script, cluster, .. } = record;
     let mut run = campaign::record(&script.cluster, seed, cluster, judged, &Details::default());
     (run.replay, run.wall_us) = (failure::replay(seed), micros(took));
-    if let Some(story) = &mut run.story {
-        story.script = script.text;
-        story.timeline.lanes.extend(lanes);
+    if let Some(diagnostics) = &mut run.story {
+        diagnostics.script = script.text;
+        diagnostics.timeline.lanes.extend(lanes);
         if kind != FailureKind::Cluster {
-            story.focus = Some((found_us.saturating_sub(FOCUS_US), story.timeline.end_us));
+            diagnostics.focus =
+                Some((found_us.saturating_sub(FOCUS_US), diagnostics.timeline.end_us));
             let mut events =
                 [last(&of_cluster, PAGE_CLUSTER_EVENTS), last(&of_programs, PAGE_EVENTS)].concat();
             events.sort_by_key(|event| event.at_us);
-            story.plot = plot(&events, found_us, &failure.message);
-            story.log.clear();
-            story.sections.clear();
+            diagnostics.plot = plot(&events, found_us, &failure.message);
+            diagnostics.log.clear();
+            diagnostics.sections.clear();
         }
-        story.trim();
+        diagnostics.trim();
     }
 
     remove(settings);

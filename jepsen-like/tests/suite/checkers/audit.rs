@@ -2,29 +2,31 @@
 
 use jepsen_like::history::{AuditLog, Event, MaintenanceLine, MaintenanceRecord};
 
-use crate::checkers::support::story::{Story, done, put};
+use crate::checkers::support::builder::{HistoryBuilder, done, put};
 
 const FIRST: &str = r#"{"revision":2,"user":null,"request":"put","event":"put","key":"k"}"#;
 const SECOND: &str = r#"{"revision":3,"user":null,"request":"put","event":"put","key":"x"}"#;
 
-fn story(log: AuditLog) -> Story {
-    let mut story = Story::default().ok(put("k", "1"), done(2)).ok(put("x", "2"), done(3));
-    let (time, record) = (story.tick(), MaintenanceRecord::Audit(AuditLog { revision: 3, ..log }));
-    story.event(Event::Upkeep(MaintenanceLine { time, called: time, member: 1, record }))
+fn example(log: AuditLog) -> HistoryBuilder {
+    let mut example =
+        HistoryBuilder::default().ok(put("k", "1"), done(2)).ok(put("x", "2"), done(3));
+    let (time, record) =
+        (example.tick(), MaintenanceRecord::Audit(AuditLog { revision: 3, ..log }));
+    example.event(Event::Upkeep(MaintenanceLine { time, called: time, member: 1, record }))
 }
 
-fn logged(excluded: &[&str], lines: &[&str]) -> Story {
+fn logged(excluded: &[&str], lines: &[&str]) -> HistoryBuilder {
     let excluded = excluded.iter().map(ToString::to_string).collect();
-    story(AuditLog { excluded, text: lines.join("\n"), ..AuditLog::default() })
+    example(AuditLog { excluded, text: lines.join("\n"), ..AuditLog::default() })
 }
 
 #[test]
 fn a_gap_ends_where_the_member_has_started_after_a_crash() {
     let text = r#"{"event":"gap","first":2,"last":3,"reason":"start"}"#.to_owned();
     let log = AuditLog { has_crashed: true, starts: vec![3], text, ..AuditLog::default() };
-    story(log.clone()).is_legal();
-    story(AuditLog { has_crashed: false, ..log.clone() }).breaks("audit", "EXACT", &["gap"]);
-    story(AuditLog { starts: vec![2], ..log }).breaks("audit", "EXACT", &["gap"]);
+    example(log.clone()).is_legal();
+    example(AuditLog { has_crashed: false, ..log.clone() }).breaks("audit", "EXACT", &["gap"]);
+    example(AuditLog { starts: vec![2], ..log }).breaks("audit", "EXACT", &["gap"]);
 }
 
 #[test]
@@ -55,7 +57,7 @@ fn a_member_that_never_crashed_has_no_gap_and_no_torn_line() {
 }
 
 /// For each guarantee, a history that violates it.
-pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
+pub(crate) fn falsified() -> Vec<(&'static str, HistoryBuilder)> {
     vec![
         ("TRUE", logged(&[], &[FIRST, &SECOND.replace('x', "y")])),
         ("COMPLETE", logged(&[], &[SECOND])),

@@ -3,11 +3,11 @@
 use jepsen_like::history::{Event, MemberId};
 use jepsen_like::observation::{Fact, LogId, Observation, Role, Vote};
 
-use crate::checkers::support::story::Story;
+use crate::checkers::support::builder::HistoryBuilder;
 
-fn told(facts: &[(MemberId, Fact)]) -> Story {
-    facts.iter().zip(1..).fold(Story::default(), |story, ((member, fact), time)| {
-        story.event(Event::Observed(Observation { time, member: *member, fact: fact.clone() }))
+fn told(facts: &[(MemberId, Fact)]) -> HistoryBuilder {
+    facts.iter().zip(1..).fold(HistoryBuilder::default(), |example, ((member, fact), time)| {
+        example.event(Event::Observed(Observation { time, member: *member, fact: fact.clone() }))
     })
 }
 
@@ -443,7 +443,7 @@ fn a_conflicting_log_ends_before_a_snapshot_is_installed() {
 }
 
 /// For each guarantee that does not concern membership changes, a history that violates it.
-pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
+pub(crate) fn falsified() -> Vec<(&'static str, HistoryBuilder)> {
     let restart = |index| Fact::Started { term: 3, vote: None, last_log: id(3, index), applied: 0 };
     let at_risk = Fact::AtRisk { last: id(2, 5), file: "wal-1".to_owned(), from: 1_536 };
     let granted = Fact::ReadGranted { last: id(2, 5) };

@@ -4,10 +4,10 @@ use jepsen_like::checker::{Minimum, Options, Verdict, check};
 use jepsen_like::history::{Applied, Event, History};
 use jepsen_like::observation::{Fact, Observation};
 
-use crate::checkers::support::story::{Story, done, found, get, kv, put};
+use crate::checkers::support::builder::{HistoryBuilder, done, found, get, kv, put};
 
-fn begin() -> Story {
-    Story::default().ok(put("k", "1"), done(2)).ok(put("k", "2"), done(3)).healed()
+fn begin() -> HistoryBuilder {
+    HistoryBuilder::default().ok(put("k", "1"), done(2)).ok(put("k", "2"), done(3)).healed()
 }
 
 fn tap(member: u64, index: u64, revision: i64, digest: u64) -> Event {
@@ -45,7 +45,7 @@ fn an_acknowledged_write_that_no_member_applied_is_lost() {
 
 #[test]
 fn durability_is_inconclusive_if_faults_never_end() {
-    let report = Story::default().ok(put("k", "1"), done(2)).check();
+    let report = HistoryBuilder::default().ok(put("k", "1"), done(2)).check();
     assert!(matches!(report.verdict("durability"), Some(Verdict::Inconclusive { .. })));
 }
 
@@ -120,12 +120,12 @@ fn a_missed_minimum_is_inconclusive_and_named_in_the_reason() {
 }
 
 /// A history in which an acknowledged write is lost.
-pub(crate) fn lost() -> Story {
+pub(crate) fn lost() -> HistoryBuilder {
     begin().event(tap(1, 7, 2, 0))
 }
 
 /// For each convergence guarantee, a history that violates it.
-pub(crate) fn diverged() -> Vec<(&'static str, Story)> {
+pub(crate) fn diverged() -> Vec<(&'static str, HistoryBuilder)> {
     let behind = begin().event(tap(1, 7, 3, 5)).event(tap(2, 6, 3, 4)).wait(30_000_000);
     let behind = behind.ok(get("k"), found(3, vec![kv("k", "2", [3, 2, 2])]));
     let back = begin().event(tap(1, 7, 3, 5)).event(tap(1, 8, 2, 6)).event(tap(1, 9, 3, 7));

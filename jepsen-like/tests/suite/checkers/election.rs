@@ -82,7 +82,7 @@ impl Tale {
 }
 
 /// Two candidates lead one after the other, and a third gives up before it is elected.
-fn story() -> (Tale, [i64; 3]) {
+fn example() -> (Tale, [i64; 3]) {
     let mut tale = Tale::new();
     let first = tale.enters(0x1, true);
     let second = tale.enters(0x2, false);
@@ -94,7 +94,7 @@ fn story() -> (Tale, [i64; 3]) {
 
 #[test]
 fn leaders_in_order_are_fine_on_every_stream() {
-    let (mut tale, [first, second, _]) = story();
+    let (mut tale, [first, second, _]) = example();
     tale.told(1, 0x1, first, "");
     tale.told(2, 0x2, second, "");
     tale.told(1, 0x2, second, "");
@@ -104,7 +104,7 @@ fn leaders_in_order_are_fine_on_every_stream() {
 #[test]
 fn an_earlier_or_repeated_leader_is_reported() {
     for lease in [0x1, 0x2] {
-        let (mut tale, [first, second, _]) = story();
+        let (mut tale, [first, second, _]) = example();
         tale.told(1, 0x2, second, "");
         tale.told(1, lease, if lease == 0x1 { first } else { second }, "");
         assert_eq!(tale.guarantees(), ["ORDER"]);
@@ -113,14 +113,14 @@ fn an_earlier_or_repeated_leader_is_reported() {
 
 #[test]
 fn a_value_that_nobody_proclaimed_is_noticed() {
-    let (mut tale, [first, ..]) = story();
+    let (mut tale, [first, ..]) = example();
     tale.told(1, 0x1, first, "mine");
     assert_eq!(tale.guarantees(), ["UNREAL"]);
 }
 
 #[test]
 fn a_candidate_that_never_led_is_noticed() {
-    let (mut tale, [.., third]) = story();
+    let (mut tale, [.., third]) = example();
     tale.told(1, 0x3, third, "");
     assert_eq!(tale.guarantees(), ["NEVER_LED"]);
 }
@@ -128,7 +128,7 @@ fn a_candidate_that_never_led_is_noticed() {
 /// For each guarantee, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, History)> {
     let told = |guarantee, tell: &dyn Fn(&mut Tale, [i64; 3])| {
-        let (mut tale, revisions) = story();
+        let (mut tale, revisions) = example();
         tell(&mut tale, revisions);
         (guarantee, tale.history)
     };

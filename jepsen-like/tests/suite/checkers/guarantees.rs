@@ -5,7 +5,7 @@ use jepsen_like::checker::linearizability::{EtcdModel, check as search};
 use jepsen_like::checker::{GUARANTEES, Options, Violation, check};
 use jepsen_like::history::History;
 
-use crate::checkers::support::story::{Story, done, found, get, kv, put};
+use crate::checkers::support::builder::{HistoryBuilder, done, found, get, kv, put};
 use crate::checkers::{
     audit, consensus, durability_and_convergence, election, lease, local_state, lock,
     maintenance_and_access, membership, serializable_reads, strict_serializability, watch,
@@ -28,33 +28,35 @@ const SEEN_BY_OTHERS: &[&str] =
     &["DUPLICATE_APPLY", "LOG_MATCHING", "EXCLUSIVE", "FENCED", "AGREEMENT"];
 
 fn falsified() -> Vec<Falsified> {
-    let stories = |rows: Vec<(&'static str, Story)>| -> Vec<(&'static str, History)> {
-        rows.into_iter().map(|(guarantee, story)| (guarantee, story.history)).collect()
+    let examples = |rows: Vec<(&'static str, HistoryBuilder)>| -> Vec<(&'static str, History)> {
+        rows.into_iter().map(|(guarantee, example)| (guarantee, example.history)).collect()
     };
     let of = |checker, rows: Vec<(&'static str, History)>| {
         rows.into_iter().map(move |(guarantee, history)| Falsified { checker, guarantee, history })
     };
     let stale = found(2, vec![kv("k", "1", [2, 2, 1])]);
-    let stale =
-        Story::default().ok(put("k", "1"), done(2)).ok(put("k", "2"), done(3)).ok(get("k"), stale);
-    let all = of("strict_serializability", stories(strict_serializability::falsified()))
+    let stale = HistoryBuilder::default()
+        .ok(put("k", "1"), done(2))
+        .ok(put("k", "2"), done(3))
+        .ok(get("k"), stale);
+    let all = of("strict_serializability", examples(strict_serializability::falsified()))
         .chain(of("strict_serializability", vec![("LEASE_KEYS", lease::lease_keys())]))
-        .chain(of("serializable_read", stories(serializable_reads::falsified())))
-        .chain(of("watch", stories(watch::falsified())))
-        .chain(of("durability", stories(vec![("LOST", durability_and_convergence::lost())])))
-        .chain(of("convergence", stories(durability_and_convergence::diverged())))
-        .chain(of("raft", stories(consensus::falsified())))
-        .chain(of("raft", stories(membership::falsified())))
+        .chain(of("serializable_read", examples(serializable_reads::falsified())))
+        .chain(of("watch", examples(watch::falsified())))
+        .chain(of("durability", examples(vec![("LOST", durability_and_convergence::lost())])))
+        .chain(of("convergence", examples(durability_and_convergence::diverged())))
+        .chain(of("raft", examples(consensus::falsified())))
+        .chain(of("raft", examples(membership::falsified())))
         .chain(of("lease", lease::falsified()))
         .chain(of("lock", lock::falsified()))
         .chain(of("election", election::falsified()))
-        .chain(of("hashes", stories(vec![("SAME_HASH", maintenance_and_access::hashes())])))
-        .chain(of("snapshots", stories(vec![("SAME_STATE", maintenance_and_access::snapshots())])))
-        .chain(of("local_state", stories(local_state::falsified())))
-        .chain(of("audit", stories(audit::falsified())))
-        .chain(of("alarms", stories(maintenance_and_access::alarms())))
+        .chain(of("hashes", examples(vec![("SAME_HASH", maintenance_and_access::hashes())])))
+        .chain(of("snapshots", examples(vec![("SAME_STATE", maintenance_and_access::snapshots())])))
+        .chain(of("local_state", examples(local_state::falsified())))
+        .chain(of("audit", examples(audit::falsified())))
+        .chain(of("alarms", examples(maintenance_and_access::alarms())))
         .chain(of("access", maintenance_and_access::access()))
-        .chain(of("linearizability", stories(vec![("LINEARIZABLE", stale)])));
+        .chain(of("linearizability", examples(vec![("LINEARIZABLE", stale)])));
     all.collect()
 }
 

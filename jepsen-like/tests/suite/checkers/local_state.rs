@@ -6,11 +6,11 @@ use jepsen_like::history::{
 };
 use jepsen_like::observation::{Fact, Observation};
 
-use crate::checkers::support::story::{Story, compact, compacted, done, found, kv, put};
+use crate::checkers::support::builder::{HistoryBuilder, compact, compacted, done, found, kv, put};
 
-fn applied(mut story: Story, revision: i64) -> Story {
-    let (time, index) = (story.tick(), revision.unsigned_abs());
-    story.event(Event::Applied(Applied {
+fn applied(mut example: HistoryBuilder, revision: i64) -> HistoryBuilder {
+    let (time, index) = (example.tick(), revision.unsigned_abs());
+    example.event(Event::Applied(Applied {
         time,
         member: 1,
         index,
@@ -22,11 +22,11 @@ fn applied(mut story: Story, revision: i64) -> Story {
 }
 
 /// A put that the member applies and then acknowledges.
-fn written(mut story: Story, value: &str, revision: i64) -> Story {
-    let op = story.call(put("k", value));
-    let mut story = applied(story, revision);
-    story.answer(op, done(revision));
-    story
+fn written(mut example: HistoryBuilder, value: &str, revision: i64) -> HistoryBuilder {
+    let op = example.call(put("k", value));
+    let mut example = applied(example, revision);
+    example.answer(op, done(revision));
+    example
 }
 
 fn local_read(revision: i64) -> Request {
@@ -38,14 +38,14 @@ fn local_read(revision: i64) -> Request {
     })
 }
 
-fn first_write() -> Story {
-    written(Story::default(), "1", 2)
+fn first_write() -> HistoryBuilder {
+    written(HistoryBuilder::default(), "1", 2)
 }
 
-fn snapshot_of_first_write(mut story: Story) -> Story {
-    let (called, time) = (story.tick(), story.tick());
+fn snapshot_of_first_write(mut example: HistoryBuilder) -> HistoryBuilder {
+    let (called, time) = (example.tick(), example.tick());
     let record = MaintenanceRecord::Snapshot { revision: 2, kvs: vec![kv("k", "1", [2, 2, 1])] };
-    story.event(Event::Upkeep(MaintenanceLine { time, called, member: 1, record }))
+    example.event(Event::Upkeep(MaintenanceLine { time, called, member: 1, record }))
 }
 
 #[test]
@@ -56,23 +56,23 @@ fn a_snapshot_may_lack_a_write_that_the_member_has_lost_in_a_restart() {
 
 #[test]
 fn a_new_member_may_answer_at_the_address_of_a_stopped_one() {
-    let mut story = first_write();
-    let stop = Observation { time: story.tick(), member: 1, fact: Fact::Stopped };
-    let report = story.event(Event::Observed(stop)).ok(put("k", "2"), done(3)).check();
+    let mut example = first_write();
+    let stop = Observation { time: example.tick(), member: 1, fact: Fact::Stopped };
+    let report = example.event(Event::Observed(stop)).ok(put("k", "2"), done(3)).check();
     assert_eq!(report.verdict("local_state"), Some(&Verdict::Pass));
 }
 
 #[test]
 fn a_local_read_must_respect_the_compaction_of_its_member_until_a_restart() {
     let compacted = || written(first_write(), "2", 3).ok(compact(3), compacted(3));
-    let read = |story: Story| {
-        let report = story.ok(local_read(2), found(3, vec![kv("k", "1", [2, 2, 1])])).check();
+    let read = |example: HistoryBuilder| {
+        let report = example.ok(local_read(2), found(3, vec![kv("k", "1", [2, 2, 1])])).check();
         report.verdict("local_state").unwrap().violation().map(|violation| violation.guarantee)
     };
     assert_eq!(read(compacted()), Some("LOCAL_READ"));
-    let mut story = compacted();
-    let stop = Observation { time: story.tick(), member: 1, fact: Fact::Stopped };
-    assert_eq!(read(applied(story.event(Event::Observed(stop)), 3)), None);
+    let mut example = compacted();
+    let stop = Observation { time: example.tick(), member: 1, fact: Fact::Stopped };
+    assert_eq!(read(applied(example.event(Event::Observed(stop)), 3)), None);
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn a_local_read_may_refuse_a_revision_that_its_member_lacks() {
 }
 
 /// For each guarantee, a history that violates it.
-pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
+pub(crate) fn falsified() -> Vec<(&'static str, HistoryBuilder)> {
     vec![
         ("APPLIED_FIRST", applied(first_write().ok(put("k", "2"), done(3)), 3)),
         ("LOCAL_READ", first_write().fail(local_read(2), RefusalKind::FutureRevision)),

@@ -5,19 +5,19 @@ use jepsen_like::history::{
     MaintenanceRecord, Micros, Refusal, RefusalKind,
 };
 
-use crate::checkers::support::story::{Story, delete, done, kv, put};
+use crate::checkers::support::builder::{HistoryBuilder, delete, done, kv, put};
 
-fn asked(story: Story, record: MaintenanceRecord) -> Story {
-    let mut story = story;
-    let (called, time) = (story.tick(), story.tick());
-    story.event(Event::Upkeep(MaintenanceLine { time, called, member: 1, record }))
+fn asked(example: HistoryBuilder, record: MaintenanceRecord) -> HistoryBuilder {
+    let mut example = example;
+    let (called, time) = (example.tick(), example.tick());
+    example.event(Event::Upkeep(MaintenanceLine { time, called, member: 1, record }))
 }
 
-fn begin() -> Story {
-    Story::default().ok(put("k", "1"), done(2)).ok(put("k", "2"), done(3))
+fn begin() -> HistoryBuilder {
+    HistoryBuilder::default().ok(put("k", "1"), done(2)).ok(put("k", "2"), done(3))
 }
 
-fn snapshot(revision: i64, kvs: Vec<KeyValue>) -> Story {
+fn snapshot(revision: i64, kvs: Vec<KeyValue>) -> HistoryBuilder {
     asked(begin(), MaintenanceRecord::Snapshot { revision, kvs })
 }
 
@@ -32,18 +32,18 @@ fn a_snapshot_holds_what_was_committed_at_its_revision() {
 }
 
 /// A history with two different hashes for the same revision.
-pub(crate) fn hashes() -> Story {
+pub(crate) fn hashes() -> HistoryBuilder {
     let hash = |hash| MaintenanceRecord::Hash { revision: 3, compacted: -1, hash };
     asked(asked(begin(), hash(6)), hash(7))
 }
 
 /// A history in which a snapshot claims the newest revision but contains an older state.
-pub(crate) fn snapshots() -> Story {
+pub(crate) fn snapshots() -> HistoryBuilder {
     snapshot(3, vec![kv("k", "1", [2, 2, 1])])
 }
 
 /// For each alarm guarantee, a history that violates it.
-pub(crate) fn alarms() -> Vec<(&'static str, Story)> {
+pub(crate) fn alarms() -> Vec<(&'static str, HistoryBuilder)> {
     let active = MaintenanceRecord::Alarms { active: vec![AlarmKind::NoSpace] };
     let written = asked(begin(), active).ok(put("k", "3"), done(4));
     vec![

@@ -3,11 +3,11 @@
 use jepsen_like::history::{Event, MemberId};
 use jepsen_like::observation::{Fact, LogId, Observation, Role};
 
-use crate::checkers::support::story::Story;
+use crate::checkers::support::builder::HistoryBuilder;
 
-fn told(facts: &[(MemberId, Fact)]) -> Story {
-    facts.iter().zip(1..).fold(Story::default(), |story, ((member, fact), time)| {
-        story.event(Event::Observed(Observation { time, member: *member, fact: fact.clone() }))
+fn told(facts: &[(MemberId, Fact)]) -> HistoryBuilder {
+    facts.iter().zip(1..).fold(HistoryBuilder::default(), |example, ((member, fact), time)| {
+        example.event(Event::Observed(Observation { time, member: *member, fact: fact.clone() }))
     })
 }
 
@@ -42,7 +42,7 @@ fn each(members: &[MemberId], fact: &Fact) -> Vec<(MemberId, Fact)> {
 }
 
 /// A history with members 1 to 3 and leader 1 in term 2, followed by `facts`.
-fn after_three(facts: impl IntoIterator<Item = (MemberId, Fact)>) -> Story {
+fn after_three(facts: impl IntoIterator<Item = (MemberId, Fact)>) -> HistoryBuilder {
     let mut all = each(&[1, 2, 3], &configuration(0, &[&[1, 2, 3]], &[]));
     all.extend(each(&[1, 2], &voted(2, 1)));
     all.push((1, leads(2)));
@@ -261,7 +261,7 @@ fn a_removed_member_id_must_not_return() {
 }
 
 /// For each guarantee about membership changes, a history that violates it.
-pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
+pub(crate) fn falsified() -> Vec<(&'static str, HistoryBuilder)> {
     let differs = [
         (1, durable(4)),
         (2, durable(4)),

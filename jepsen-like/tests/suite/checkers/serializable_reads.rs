@@ -4,13 +4,13 @@
 use jepsen_like::history::{Applied, Event, Request, Response};
 use jepsen_like::observation::{Fact, LogId, Observation};
 
-use crate::checkers::support::story::{Story, done, found, kv, local_get, put};
+use crate::checkers::support::builder::{HistoryBuilder, done, found, kv, local_get, put};
 
 const CHECKER: &str = "serializable_read";
 
-fn begin() -> Story {
+fn begin() -> HistoryBuilder {
     let fact = Fact::Started { term: 0, vote: None, last_log: LogId::default(), applied: 0 };
-    Story::default()
+    HistoryBuilder::default()
         .event(Event::Observed(Observation { time: 0, member: 1, fact }))
         .ok(put("k", "1"), done(2))
         .ok(put("k", "2"), done(3))
@@ -25,7 +25,10 @@ fn new() -> Response {
 }
 
 /// Adds one read per answer, all by the same client.
-fn by_one_client(mut told: Story, answers: impl IntoIterator<Item = Response>) -> Story {
+fn by_one_client(
+    mut told: HistoryBuilder,
+    answers: impl IntoIterator<Item = Response>,
+) -> HistoryBuilder {
     for response in answers {
         let op = told.call(local_get("k"));
         if let Some(Event::Invoke { client, .. }) = told.history.events.last_mut() {
@@ -71,19 +74,19 @@ fn a_session_may_go_back_after_a_restart() {
 
 #[test]
 fn a_state_before_its_writer_was_called_is_ahead() {
-    Story::default()
+    HistoryBuilder::default()
         .ok(local_get("k"), found(2, vec![kv("k", "1", [2, 2, 1])]))
         .ok(put("k", "1"), done(2))
         .breaks(CHECKER, "AHEAD", &["shows revision 2", "at most 1"]);
 }
 
 /// A history in which a read returns a revision that its member has not applied yet.
-fn before_it_was_applied() -> Story {
+fn before_it_was_applied() -> HistoryBuilder {
     let tap = |time, index, revision| {
         Event::Applied(Applied { time, member: 1, index, term: 1, revision, digest: 0, op: None })
     };
     // The second write has no response, because a member must not acknowledge a write before it has applied it.
-    let first = Story::default().ok(put("k", "1"), done(2)).event(tap(2, 1, 2));
+    let first = HistoryBuilder::default().ok(put("k", "1"), done(2)).event(tap(2, 1, 2));
     let mut told = first.unknown(put("k", "2"));
     let op = told.call(local_get("k"));
     told.answer(op, new());
@@ -107,7 +110,7 @@ fn a_serializable_read_at_an_old_revision_must_match_that_revision() {
 }
 
 /// For each guarantee, a history that violates it.
-pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
+pub(crate) fn falsified() -> Vec<(&'static str, HistoryBuilder)> {
     vec![
         ("STATE", begin().ok(local_get("k"), found(2, vec![kv("k", "2", [3, 2, 2])]))),
         ("AHEAD", before_it_was_applied()),

@@ -1,8 +1,8 @@
 //! Tests that the checker finds violations of strict serializability, and accepts similar legal histories.
 
-use crate::checkers::support::story::{
-    Story, compact, compacted, delete, deleted, done, found, get, get_all, get_at, header, kv, put,
-    put_event,
+use crate::checkers::support::builder::{
+    HistoryBuilder, compact, compacted, delete, deleted, done, found, get, get_all, get_at, header,
+    kv, put, put_event,
 };
 use jepsen_like::history::{
     Applied, Blob, Compare, CompareResult, CompareTarget, DeleteRangeRequest, Event, Refusal,
@@ -11,13 +11,13 @@ use jepsen_like::history::{
 
 const CHECKER: &str = "strict_serializability";
 
-fn story() -> Story {
-    Story::default()
+fn example() -> HistoryBuilder {
+    HistoryBuilder::default()
 }
 
 #[test]
 fn a_read_of_the_newest_write_is_legal() {
-    story()
+    example()
         .ok(put("k", "1"), done(2))
         .ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 1])]))
         .ok(delete("k"), deleted(3, 1))
@@ -30,7 +30,7 @@ fn a_read_of_the_newest_write_is_legal() {
 
 #[test]
 fn a_read_older_than_an_acknowledged_write_is_stale() {
-    story()
+    example()
         .ok(put("k", "1"), done(2))
         .ok(put("k", "2"), done(3))
         .ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 1])]))
@@ -43,7 +43,7 @@ fn a_read_older_than_an_acknowledged_write_is_stale() {
 
 #[test]
 fn a_read_older_than_a_concurrent_write_is_legal() {
-    let mut told = story().ok(put("k", "1"), done(2));
+    let mut told = example().ok(put("k", "1"), done(2));
     let write = told.call(put("k", "2"));
     let read = told.call(get("k"));
     told.answer(write, done(3));
@@ -53,7 +53,7 @@ fn a_read_older_than_a_concurrent_write_is_legal() {
 
 #[test]
 fn a_read_older_than_what_a_watch_had_shown_is_stale() {
-    story()
+    example()
         .watch_all(7, 0, 1)
         .unknown(put("k", "1"))
         .events(7, 2, vec![put_event(kv("k", "1", [2, 2, 1]))])
@@ -63,7 +63,7 @@ fn a_read_older_than_what_a_watch_had_shown_is_stale() {
 
 #[test]
 fn a_write_below_an_acknowledged_revision_breaks_real_time() {
-    let mut told = story().ok(put("k", "1"), done(3));
+    let mut told = example().ok(put("k", "1"), done(3));
     let op = told.call(put("k", "2"));
     told.answer(op, done(2));
     told.breaks(CHECKER, "REAL_TIME", &["put(k=2)", "made revision 2", "revision 3"]);
@@ -71,7 +71,7 @@ fn a_write_below_an_acknowledged_revision_breaks_real_time() {
 
 #[test]
 fn two_writes_with_one_revision_are_not_unique() {
-    story().ok(put("a", "1"), done(2)).ok(put("b", "2"), done(2)).breaks(
+    example().ok(put("a", "1"), done(2)).ok(put("b", "2"), done(2)).breaks(
         CHECKER,
         "UNIQUE",
         &["operation 1", "operation 2", "revision 2"],
@@ -80,7 +80,7 @@ fn two_writes_with_one_revision_are_not_unique() {
 
 #[test]
 fn a_revision_without_a_writer_is_a_phantom() {
-    story()
+    example()
         .ok(put("k", "1"), done(2))
         .ok(get("k"), found(3, vec![kv("k", "1", [2, 2, 1])]))
         .breaks(CHECKER, "PHANTOM", &["revision 3", "no writer"]);
@@ -88,7 +88,7 @@ fn a_revision_without_a_writer_is_a_phantom() {
 
 #[test]
 fn a_value_that_nobody_wrote_is_a_phantom() {
-    story()
+    example()
         .unknown(put("k", "1"))
         .ok(get("k"), found(2, vec![kv("k", "ghost", [2, 2, 1])]))
         .breaks(CHECKER, "PHANTOM", &["k=ghost", "no operation wrote that value"]);
@@ -96,7 +96,7 @@ fn a_value_that_nobody_wrote_is_a_phantom() {
 
 #[test]
 fn a_refused_write_that_is_found_is_a_phantom() {
-    story()
+    example()
         .fail(put("k", "1"), RefusalKind::NotServed)
         .unknown(put("k", "2"))
         .ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 1])]))
@@ -105,12 +105,12 @@ fn a_refused_write_that_is_found_is_a_phantom() {
 
 #[test]
 fn an_absurd_revision_is_a_phantom_and_takes_no_time() {
-    story().ok(put("k", "1"), done(i64::MAX)).ok(get("k"), found(i64::MIN, vec![])).breaks(
+    example().ok(put("k", "1"), done(i64::MAX)).ok(get("k"), found(i64::MIN, vec![])).breaks(
         CHECKER,
         "ANSWER",
         &["below the first"],
     );
-    story().ok(put("k", "1"), done(i64::MAX)).breaks(
+    example().ok(put("k", "1"), done(i64::MAX)).breaks(
         CHECKER,
         "PHANTOM",
         &["9223372036854775807", "revision 2 has no writer"],
@@ -119,7 +119,7 @@ fn an_absurd_revision_is_a_phantom_and_takes_no_time() {
 
 #[test]
 fn an_unknown_write_may_land_at_any_later_time() {
-    story()
+    example()
         .unknown(put("k", "late"))
         .ok(put("k", "1"), done(2))
         .ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 1])]))
@@ -129,7 +129,7 @@ fn an_unknown_write_may_land_at_any_later_time() {
 
 #[test]
 fn an_unknown_write_may_never_land() {
-    story()
+    example()
         .unknown(put("k", "never"))
         .ok(put("k", "1"), done(2))
         .ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 1])]))
@@ -138,7 +138,7 @@ fn an_unknown_write_may_never_land() {
 
 #[test]
 fn an_unknown_write_that_lands_twice_is_a_duplicate() {
-    story()
+    example()
         .unknown(put("k", "1"))
         .unknown(put("j", "2"))
         .ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 1])]))
@@ -148,7 +148,7 @@ fn an_unknown_write_that_lands_twice_is_a_duplicate() {
 
 #[test]
 fn an_acknowledged_write_that_lands_again_is_a_duplicate() {
-    story()
+    example()
         .unknown(put("j", "2"))
         .ok(put("k", "1"), done(2))
         .ok(get("k"), found(3, vec![kv("k", "1", [3, 2, 2])]))
@@ -157,7 +157,7 @@ fn an_acknowledged_write_that_lands_again_is_a_duplicate() {
 
 #[test]
 fn an_unknown_write_cannot_explain_a_revision_seen_before_its_call() {
-    story().ok(put("k", "1"), done(3)).unknown(put("j", "2")).breaks(
+    example().ok(put("k", "1"), done(3)).unknown(put("j", "2")).breaks(
         CHECKER,
         "PHANTOM",
         &["revision 2", "no operation explains it"],
@@ -168,7 +168,7 @@ fn an_unknown_write_cannot_explain_a_revision_seen_before_its_call() {
 fn candidates_are_tried_until_the_answers_agree() {
     // Three writes have unknown outcomes, and two of them took effect. The search guesses wrong at first and must
     // backtrack.
-    story()
+    example()
         .unknown(put("a", "1"))
         .unknown(put("b", "2"))
         .unknown(put("a", "3"))
@@ -182,7 +182,7 @@ fn candidates_are_tried_until_the_answers_agree() {
 
 #[test]
 fn answers_that_no_candidate_explains_are_reported() {
-    story()
+    example()
         .unknown(put("a", "1"))
         .unknown(put("b", "2"))
         .ok(put("c", "4"), done(3))
@@ -193,7 +193,7 @@ fn answers_that_no_candidate_explains_are_reported() {
 
 #[test]
 fn a_wrong_field_of_an_answer_is_reported() {
-    story()
+    example()
         .ok(put("k", "1"), done(2))
         .ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 2])]))
         .breaks(CHECKER, "ANSWER", &["kvs should be", "version 1", "version 2"]);
@@ -225,7 +225,7 @@ fn txn(revision: i64, succeeded: bool, response: Response) -> Response {
 
 #[test]
 fn a_lost_update_is_reported() {
-    let begin = || story().ok(put("k", "1"), done(2)).ok(cas("k", 2, "2"), txn(3, true, done(3)));
+    let begin = || example().ok(put("k", "1"), done(2)).ok(cas("k", 2, "2"), txn(3, true, done(3)));
     let newest = found(3, vec![kv("k", "2", [3, 2, 2])]);
     begin().ok(cas("k", 2, "3"), txn(3, false, newest)).is_legal();
     begin().ok(cas("k", 2, "3"), txn(4, true, done(4))).breaks(
@@ -238,7 +238,7 @@ fn a_lost_update_is_reported() {
 #[test]
 fn a_compaction_forbids_older_reads_once_it_is_acknowledged() {
     let begin = || {
-        story().ok(put("k", "1"), done(2)).ok(put("k", "2"), done(3)).ok(compact(3), compacted(3))
+        example().ok(put("k", "1"), done(2)).ok(put("k", "2"), done(3)).ok(compact(3), compacted(3))
     };
     begin()
         .fail(get_at("k", 2), RefusalKind::Compacted)
@@ -261,10 +261,10 @@ fn a_compaction_forbids_older_reads_once_it_is_acknowledged() {
 #[test]
 fn only_a_request_near_the_limit_may_be_refused_for_its_size() {
     let refused = |bytes, text: &str| {
-        let mut story = story().ok(put("k", "1"), done(2));
-        let (op, time) = (story.call(put("k", &"v".repeat(bytes))), story.tick());
+        let mut example = example().ok(put("k", "1"), done(2));
+        let (op, time) = (example.call(put("k", &"v".repeat(bytes))), example.tick());
         let error = Refusal { kind: RefusalKind::Invalid, text: text.to_owned() };
-        story.event(Event::Fail { time, op, error })
+        example.event(Event::Fail { time, op, error })
     };
     let too_large = "etcdserver: request is too large";
     refused(3 << 19, too_large).is_legal();
@@ -274,7 +274,7 @@ fn only_a_request_near_the_limit_may_be_refused_for_its_size() {
 
 #[test]
 fn errors_must_have_been_right_at_some_moment() {
-    let begin = || story().ok(put("k", "1"), done(2));
+    let begin = || example().ok(put("k", "1"), done(2));
     begin().fail(get_at("k", 9), RefusalKind::FutureRevision).is_legal();
     let wrong = [
         (get_at("k", 2), RefusalKind::FutureRevision, "revision 2 was known before"),
@@ -294,7 +294,7 @@ fn only_a_serializable_transaction_may_refuse_a_known_revision_as_future() {
         let Request::Range(mut range) = get_at("k", 2) else { unreachable!() };
         range.serializable = serializable;
         let txn = TxnRequest { success: vec![RequestOp::Range(range)], ..TxnRequest::default() };
-        story().ok(put("k", "1"), done(2)).fail(Request::Txn(txn), RefusalKind::FutureRevision)
+        example().ok(put("k", "1"), done(2)).fail(Request::Txn(txn), RefusalKind::FutureRevision)
     };
     read(true).is_legal();
     read(false).breaks(CHECKER, "REFUSAL", &["future revision"]);
@@ -313,7 +313,7 @@ fn ignore_value_may_fail_after_a_deletion_in_the_same_transaction() {
     };
     let success = vec![RequestOp::DeleteRange(delete), RequestOp::Put(keep)];
     let both = Request::Txn(TxnRequest { success, ..TxnRequest::default() });
-    story().ok(put("k", "1"), done(2)).fail(both, RefusalKind::KeyNotFound).is_legal();
+    example().ok(put("k", "1"), done(2)).fail(both, RefusalKind::KeyNotFound).is_legal();
 }
 
 #[test]
@@ -323,13 +323,13 @@ fn ignore_value_may_fail_only_if_the_key_was_missing() {
         keep.ignore_value = true;
         Request::Put(keep)
     };
-    story().fail(keep(), RefusalKind::KeyNotFound).is_legal();
-    story().ok(put("k", "1"), done(2)).fail(keep(), RefusalKind::KeyNotFound).breaks(
+    example().fail(keep(), RefusalKind::KeyNotFound).is_legal();
+    example().ok(put("k", "1"), done(2)).fail(keep(), RefusalKind::KeyNotFound).breaks(
         CHECKER,
         "REFUSAL",
         &["missing key that was there"],
     );
-    story()
+    example()
         .ok(put("k", "1"), done(2))
         .ok(keep(), done(3))
         .ok(get("k"), found(3, vec![kv("k", "1", [3, 2, 2])]))
@@ -348,14 +348,14 @@ fn applied_entries_identify_the_writer_of_a_revision() {
         op: Some(op),
     };
     let begin =
-        || story().unknown(put("a", "1")).unknown(put("b", "2")).ok(get("c"), found(2, vec![]));
+        || example().unknown(put("a", "1")).unknown(put("b", "2")).ok(get("c"), found(2, vec![]));
     begin().event(Event::Applied(tap(1))).ok(get("b"), found(2, vec![])).is_legal();
     begin().event(Event::Applied(tap(1))).ok(get("a"), found(2, vec![])).breaks(
         CHECKER,
         "ANSWER",
         &["get(a)", "kvs should be [a=1"],
     );
-    story().ok(put("a", "1"), done(2)).event(Event::Applied(tap(7))).breaks(
+    example().ok(put("a", "1"), done(2)).event(Event::Applied(tap(7))).breaks(
         CHECKER,
         "UNIQUE",
         &["member 1 applied operation 7", "put(a=1) by operation 1"],
@@ -369,8 +369,8 @@ fn keys_may_vanish_with_their_lease() {
         leased.lease = 77;
         Request::Put(leased)
     };
-    story().ok(leased(), done(2)).ok(get("k"), found(3, vec![])).is_legal();
-    story().ok(put("k", "1"), done(2)).ok(get("k"), found(3, vec![])).breaks(
+    example().ok(leased(), done(2)).ok(get("k"), found(3, vec![])).is_legal();
+    example().ok(put("k", "1"), done(2)).ok(get("k"), found(3, vec![])).breaks(
         CHECKER,
         "PHANTOM",
         &["revision 3"],
@@ -379,28 +379,28 @@ fn keys_may_vanish_with_their_lease() {
 
 #[test]
 fn an_answer_of_another_kind_is_reported() {
-    story().ok(get("k"), done(2)).breaks(CHECKER, "ANSWER", &["another kind"]);
-    story().ok(get_all(), deleted(1, 0)).breaks(CHECKER, "ANSWER", &["another kind"]);
+    example().ok(get("k"), done(2)).breaks(CHECKER, "ANSWER", &["another kind"]);
+    example().ok(get_all(), deleted(1, 0)).breaks(CHECKER, "ANSWER", &["another kind"]);
 }
 
 #[test]
 fn an_answer_to_an_invalid_request_is_reported() {
-    story().ok(put("", "1"), done(2)).breaks(CHECKER, "REFUSAL", &["key is not provided"]);
+    example().ok(put("", "1"), done(2)).breaks(CHECKER, "REFUSAL", &["key is not provided"]);
 }
 
 /// For each guarantee, a history that violates it.
-pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
-    let begin = || story().ok(put("k", "1"), done(2)).ok(put("k", "2"), done(3));
+pub(crate) fn falsified() -> Vec<(&'static str, HistoryBuilder)> {
+    let begin = || example().ok(put("k", "1"), done(2)).ok(put("k", "2"), done(3));
     let one = || vec![kv("k", "1", [2, 2, 1])];
     let mut answered_twice = begin();
     answered_twice.answer(2, done(3));
-    let mut goes_back = story().ok(put("k", "1"), done(3));
+    let mut goes_back = example().ok(put("k", "1"), done(3));
     let op = goes_back.call(put("k", "2"));
     goes_back.answer(op, done(2));
-    let twice = || story().unknown(put("k", "1")).unknown(put("j", "2"));
+    let twice = || example().unknown(put("k", "1")).unknown(put("j", "2"));
     vec![
         ("WELL_FORMED", answered_twice),
-        ("UNIQUE", story().ok(put("a", "1"), done(2)).ok(put("b", "2"), done(2))),
+        ("UNIQUE", example().ok(put("a", "1"), done(2)).ok(put("b", "2"), done(2))),
         ("PHANTOM", begin().ok(get("k"), found(4, one()))),
         (
             "DUPLICATE_APPLY",

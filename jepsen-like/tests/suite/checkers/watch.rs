@@ -5,15 +5,15 @@ use jepsen_like::history::{
     Request, RequestOp, Response, ResponseOp, TxnRequest, TxnResponse, WatchFilter, WatchRecord,
 };
 
-use crate::checkers::support::story::{
-    Story, compact, compacted, delete, delete_event, deleted, done, kv, put, put_event,
+use crate::checkers::support::builder::{
+    HistoryBuilder, compact, compacted, delete, delete_event, deleted, done, kv, put, put_event,
 };
 
 const CHECKER: &str = "watch";
 
 /// A history with one watch of all keys. Revisions 2 and 4 put `a`, revision 3 puts `b`, and revision 5 deletes `a`.
-fn begin() -> Story {
-    Story::default()
+fn begin() -> HistoryBuilder {
+    HistoryBuilder::default()
         .watch_all(1, 0, 1)
         .ok(put("a", "1"), done(2))
         .ok(put("b", "2"), done(3))
@@ -124,17 +124,17 @@ fn an_event_twice_is_not_unique() {
 
 #[test]
 fn an_event_before_the_start_is_filtered_wrongly() {
-    Story::default().ok(put("a", "1"), done(2)).watch_all(1, 0, 2).events(1, 2, vec![a2()]).breaks(
-        CHECKER,
-        "FILTER",
-        &["revision 2", "started at 3"],
-    );
+    HistoryBuilder::default()
+        .ok(put("a", "1"), done(2))
+        .watch_all(1, 0, 2)
+        .events(1, 2, vec![a2()])
+        .breaks(CHECKER, "FILTER", &["revision 2", "started at 3"]);
 }
 
 #[test]
 fn an_event_that_is_filtered_out_is_reported() {
     let only = |filter| {
-        Story::default().ok(put("a", "1"), done(2)).watch(
+        HistoryBuilder::default().ok(put("a", "1"), done(2)).watch(
             1,
             WatchRecord::Created {
                 key: "a".into(),
@@ -209,16 +209,16 @@ fn an_event_that_was_never_committed_is_a_phantom() {
 
 #[test]
 fn a_revision_before_its_writer_was_called_is_a_phantom() {
-    Story::default().watch_all(1, 0, 1).watch(1, progress(2)).ok(put("a", "1"), done(2)).breaks(
-        CHECKER,
-        "PHANTOM",
-        &["told of revision 2", "at most 1"],
-    );
+    HistoryBuilder::default()
+        .watch_all(1, 0, 1)
+        .watch(1, progress(2))
+        .ok(put("a", "1"), done(2))
+        .breaks(CHECKER, "PHANTOM", &["told of revision 2", "at most 1"]);
 }
 
 #[test]
 fn events_before_the_confirmation_are_reported() {
-    Story::default().ok(put("a", "1"), done(2)).events(1, 2, vec![a2()]).breaks(
+    HistoryBuilder::default().ok(put("a", "1"), done(2)).events(1, 2, vec![a2()]).breaks(
         CHECKER,
         "CREATED_FIRST",
         &["before the confirmation"],
@@ -243,7 +243,7 @@ fn created_with_prev_kv() -> WatchRecord {
     }
 }
 
-fn with_prev_kv(prev_kv: Option<jepsen_like::history::KeyValue>) -> Story {
+fn with_prev_kv(prev_kv: Option<jepsen_like::history::KeyValue>) -> HistoryBuilder {
     let event = KvEvent { prev_kv, ..a4() };
     begin().watch(2, created_with_prev_kv()).events(2, 5, vec![event])
 }
@@ -305,9 +305,9 @@ mod transactions {
     use jepsen_like::history::{Request, RequestOp, Response, ResponseOp, TxnRequest, TxnResponse};
 
     use super::*;
-    use crate::checkers::support::story::header;
+    use crate::checkers::support::builder::header;
 
-    fn both() -> Story {
+    fn both() -> HistoryBuilder {
         let operation = |key| match put(key, "1") {
             Request::Put(put) => RequestOp::Put(put),
             other => panic!("{other:?}"),
@@ -320,7 +320,7 @@ mod transactions {
             TxnRequest { success: vec![operation("b"), operation("a")], ..TxnRequest::default() };
         let responses = vec![answer(), answer()];
         let answer = TxnResponse { header: header(2), succeeded: true, responses };
-        Story::default().watch_all(1, 0, 1).ok(Request::Txn(txn), Response::Txn(answer))
+        HistoryBuilder::default().watch_all(1, 0, 1).ok(Request::Txn(txn), Response::Txn(answer))
     }
 
     fn a() -> KvEvent {
@@ -341,11 +341,11 @@ mod transactions {
         both().watch(1, part(true, b())).watch(1, part(false, a())).is_legal();
     }
 
-    pub(super) fn in_two_answers() -> Story {
+    pub(super) fn in_two_answers() -> HistoryBuilder {
         both().events(1, 2, vec![b()]).events(1, 2, vec![a()])
     }
 
-    pub(super) fn in_another_order() -> Story {
+    pub(super) fn in_another_order() -> HistoryBuilder {
         both().events(1, 2, vec![a(), b()])
     }
 
@@ -377,7 +377,7 @@ fn events_older_than_the_grace_period_must_be_delivered() {
 }
 
 /// Two watches report different events for the same change.
-fn apart(told: Story) -> Story {
+fn apart(told: HistoryBuilder) -> HistoryBuilder {
     let other = put_event(kv("a", "other", [2, 2, 1]));
     told.watch_all(2, 2, 5).events(1, 5, vec![a2()]).events(2, 5, vec![other])
 }
@@ -395,7 +395,7 @@ fn watches_agree_on_the_same_change() {
 }
 
 /// A history in which one transaction, at revision 2, puts `a` and then deletes all keys.
-fn put_and_delete() -> Story {
+fn put_and_delete() -> HistoryBuilder {
     let put = PutRequest { key: "a".into(), value: "1".into(), ..PutRequest::default() };
     let zero = Blob::from(vec![0]);
     let delete =
@@ -407,7 +407,7 @@ fn put_and_delete() -> Story {
     let delete = DeleteRangeResponse { header, deleted: 1, prev_kvs: Vec::new() };
     let responses = vec![put, ResponseOp::DeleteRange(delete)];
     let response = Response::Txn(TxnResponse { header, succeeded: true, responses });
-    Story::default().watch_all(1, 0, 1).ok(request, response)
+    HistoryBuilder::default().watch_all(1, 0, 1).ok(request, response)
 }
 
 #[test]
@@ -474,8 +474,8 @@ fn progress_may_skip_an_event_removed_by_compaction() {
 }
 
 /// For each guarantee, a history that violates it.
-pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
-    let started_late = || Story::default().ok(put("a", "1"), done(2)).watch_all(1, 0, 2);
+pub(crate) fn falsified() -> Vec<(&'static str, HistoryBuilder)> {
+    let started_late = || HistoryBuilder::default().ok(put("a", "1"), done(2)).watch_all(1, 0, 2);
     let events = |events| begin().events(1, 5, events);
     vec![
         ("CREATED_FIRST", begin().watch_all(1, 0, 5)),

@@ -20,6 +20,8 @@ use crate::workload::{ClientSetup, Machine, Tasks};
 const GROUPS: u32 = 200;
 /// Calls are cheaper without replication.
 const GROUPS_OF_ONE_MEMBER: u32 = 700;
+/// A slower workload also slows the callers, so that shrinking can reduce their calls.
+const USUAL_PACE_MAX: Duration = Duration::from_millis(250);
 /// Without faults, fast machines answer within this time. It is shorter than a heartbeat and than most timers.
 const LATENCY_MAX: Duration = Duration::from_millis(90);
 /// After the first election, members publish their names and agree on a version.
@@ -61,7 +63,8 @@ impl Callers {
         let (groups, least) =
             if cluster.members == 1 { (GROUPS_OF_ONE_MEMBER, 2) } else { (GROUPS, 1) };
         let count = least + dice.below(3) as u32;
-        let pace = plan.duration * count / groups;
+        let slowdown = plan.workload.pace.div_duration_f64(USUAL_PACE_MAX).max(1.0);
+        let pace = (plan.duration * count / groups).mul_f64(slowdown);
         for number in 0..count {
             let calling = caller.clone().call(format!("caller {number}"), pace, tasks.stop.clone());
             tasks.start(&machine, calling);

@@ -81,13 +81,13 @@ pub fn delete_event(key: &str, revision: i64) -> KvEvent {
 
 /// Builds a history in which consecutive events are one microsecond apart.
 #[derive(Default, Clone)]
-pub struct Story {
+pub struct HistoryBuilder {
     pub history: History,
     time: Micros,
     op: OpId,
 }
 
-impl Story {
+impl HistoryBuilder {
     pub fn tick(&mut self) -> Micros {
         self.time += 1;
         self.time
