@@ -1,13 +1,17 @@
 //! A client that calls random methods as random users. It repeats calls, overlaps them, and abandons some.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::future::pending;
+use std::pin::pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
-use futures_util::future::join_all;
+use futures_util::StreamExt;
+use futures_util::future::{join_all, select};
+use futures_util::stream::FuturesUnordered;
 use prost::Message;
 use prost_reflect::MethodDescriptor;
 use tonic::Status;
@@ -22,7 +26,9 @@ use crate::workload::{Channel, End, Endpoints, Recorder, StopSign, WINDOW_BYTES,
 pub(super) const PATIENCE: Duration = Duration::from_millis(1_500);
 const SHORT_PATIENCE: Duration = Duration::from_millis(250);
 const GROUPS_PER_SWEEP: u64 = 150;
-const GROUPS_PER_CROWD: u64 = 1_500;
+const GROUPS_PER_CROWD: u64 = 250;
+/// A caller has at most this many groups of calls in flight.
+const GROUPS_MAX: usize = 8;
 const CONFLICTS_PERCENT: u64 = 25;
 pub(super) const ROOT: &str = "root";
 
@@ -45,58 +51,85 @@ pub(super) struct Route<C> {
     pub(super) channel: C,
 }
 
+/// A caller's channel to each member.
+pub(super) struct Channels<W: World>(Mutex<BTreeMap<usize, W::Channel>>);
+
+impl<W: World> Channels<W> {
+    /// `None` without an open channel.
+    pub(super) fn route(&self, member: usize) -> Option<Route<W::Channel>> {
+        let channel = self.lock().get(&member).filter(|channel| !channel.is_closed())?.clone();
+        Some(Route { member, channel })
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<usize, W::Channel>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 impl<W: World, L: Log> Caller<W, L> {
-    /// Sends calls until `stop` is raised. `pace` is the mean pause between two groups of calls.
+    /// Sends calls until `stop` is raised. `pace` is the mean pause between two groups of calls. A group does not wait
+    /// for earlier ones, or few calls would be sent during a fault.
     pub async fn call(self, name: String, pace: Duration, stop: StopSign) {
-        let (weights, mut channels) = (self.weights(), BTreeMap::new());
-        let mut dice = self.machine.dice(&name);
-        while !stop.is_raised() {
-            self.machine.sleep(dice.around(pace)).await;
-            if dice.percent(CONFLICTS_PERCENT) {
-                self.conflict(&mut channels, &mut dice).await;
-                continue;
-            }
-            let member = self.members.pick(&mut dice);
-            if dice.percent(2) {
-                channels.remove(&member);
-            }
-            let Some(route) = self.route(&mut channels, member).await else { continue };
-            if self.limits.may_crowd && dice.below(GROUPS_PER_CROWD) == 0 {
-                self.crowd(&route, &mut dice).await;
-            }
-            if dice.below(GROUPS_PER_SWEEP) == 0 {
-                self.sweep(&route, &mut dice).await;
-            }
-            let mut group = Vec::new();
-            for _ in 0..*dice.pick(&[1, 1, 1, 1, 1, 1, 2, 2, 3, 8]) {
-                let (method, request, user) = self.draw(&weights, &mut dice);
-                let credential = self.credential(&route, user, &mut dice).await;
-                // A caller that always waited long would send few calls during a fault.
-                let patience = match dice.weighted(&[4, 76, 20]) {
-                    0 => dice.millis(0..=6),
-                    1 => self.short_patience(),
-                    _ => self.patience(),
-                };
-                group.push(self.send(&route, method, request, credential, patience));
-            }
-            if join_all(group).await.iter().all(Option::is_none) {
-                channels.remove(&member);
+        let (weights, channels) = (self.weights(), Channels(Mutex::default()));
+        let mut groups = FuturesUnordered::new();
+        for number in (0..).take_while(|_| !stop.is_raised()) {
+            let mut dice = self.machine.dice(&format!("{name} group {number}"));
+            let pause = self.machine.sleep(dice.around(pace));
+            let answered = async {
+                while groups.next().await.is_some() {}
+                pending::<()>().await;
+            };
+            select(pin!(pause), pin!(answered)).await;
+            if groups.len() < GROUPS_MAX && !stop.is_raised() {
+                groups.push(self.group(&weights, &channels, dice));
             }
         }
+        while groups.next().await.is_some() {}
+    }
+
+    async fn group(&self, weights: &[u64], channels: &Channels<W>, mut dice: Dice) -> Option<()> {
+        if dice.percent(CONFLICTS_PERCENT) {
+            return self.conflict(channels, &mut dice).await;
+        }
+        let member = self.members.pick(&mut dice);
+        if dice.percent(2) {
+            channels.lock().remove(&member);
+        }
+        let route = self.route(channels, member).await?;
+        if self.limits.may_crowd && dice.below(GROUPS_PER_CROWD) == 0 {
+            return self.crowd(&route, &mut dice).await;
+        }
+        if dice.below(GROUPS_PER_SWEEP) == 0 {
+            return self.sweep(&route, &mut dice).await;
+        }
+        let mut calls = Vec::new();
+        for _ in 0..*dice.pick(&[1, 1, 1, 1, 1, 1, 2, 2, 3, 8]) {
+            let (method, request, user) = self.draw(weights, &mut dice);
+            let credential = self.credential(&route, user, &mut dice).await;
+            let patience = match dice.weighted(&[4, 76, 20]) {
+                0 => dice.millis(0..=6),
+                1 => self.short_patience(),
+                _ => self.patience(),
+            };
+            calls.push(self.send(&route, method, request, credential, patience));
+        }
+        if join_all(calls).await.iter().all(Option::is_none) {
+            channels.lock().remove(&member);
+        }
+        Some(())
     }
 
     /// Reuses an open channel.
     pub(super) async fn route(
         &self,
-        channels: &mut BTreeMap<usize, W::Channel>,
+        channels: &Channels<W>,
         member: usize,
     ) -> Option<Route<W::Channel>> {
-        channels.retain(|_, channel| !channel.is_closed());
-        if let Some(channel) = channels.get(&member) {
-            return Some(Route { member, channel: channel.clone() });
+        if let Some(route) = channels.route(member) {
+            return Some(route);
         }
         let route = self.connect(member, WINDOW_BYTES).await?;
-        channels.insert(member, route.channel.clone());
+        channels.lock().insert(member, route.channel.clone());
         Some(route)
     }
 
@@ -120,12 +153,7 @@ impl<W: World, L: Log> Caller<W, L> {
         user: Option<String>,
         dice: &mut Dice,
     ) -> Credential {
-        let nobody = self.certificate.map_or(Credential::None, Credential::Certificate);
-        let Some(user) = user else { return nobody };
-        let (is_enabled, password) = self.log.look(|store| {
-            let accounts = &store.tables.accounts;
-            (accounts.is_enabled, accounts.password(&user).map(String::from))
-        });
+        let Some(user) = user else { return self.nobody() };
         let known = match dice.percent(8) {
             true => {
                 let tokens = &self.calls.lock().tokens;
@@ -133,16 +161,27 @@ impl<W: World, L: Log> Caller<W, L> {
             }
             false => self.usable_token(&user).filter(|it| self.is_current(it) || dice.percent(15)),
         };
-        match (known, password.filter(|_| is_enabled)) {
-            (Some(token), _) => Credential::Token(token),
-            (None, None) => nobody,
-            (None, Some(password)) => {
-                let login = AuthenticateRequest { name: user.clone(), password }.encode_to_vec();
-                let (method, patience) = (methods::named("Authenticate"), self.patience());
-                self.send(route, method, login.into(), nobody.clone(), patience).await;
-                self.usable_token(&user).map_or(nobody, Credential::Token)
-            }
+        match known {
+            Some(token) => Credential::Token(token),
+            None => self.log_in(route, &user).await,
         }
+    }
+
+    /// Returns the credential without a token if the user cannot log in.
+    pub(super) async fn log_in(&self, route: &Route<W::Channel>, user: &str) -> Credential {
+        let password = self.log.look(|store| {
+            let accounts = &store.tables.accounts;
+            accounts.password(user).filter(|_| accounts.is_enabled).map(String::from)
+        });
+        let Some(password) = password else { return self.nobody() };
+        let login = AuthenticateRequest { name: user.to_owned(), password }.encode_to_vec();
+        let (method, patience) = (methods::named("Authenticate"), self.patience());
+        self.send(route, method, login.into(), self.nobody(), patience).await;
+        self.usable_token(user).map_or(self.nobody(), Credential::Token)
+    }
+
+    fn nobody(&self) -> Credential {
+        self.certificate.map_or(Credential::None, Credential::Certificate)
     }
 
     /// Whether no change of the accounts has revoked the token.

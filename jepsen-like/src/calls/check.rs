@@ -46,6 +46,8 @@ pub struct Options {
     pub has_true_clocks: bool,
     /// Whether the cluster has only one member, so that a proxy cannot turn to one that lags.
     pub has_one_member: bool,
+    /// Whether the cluster always has several voters.
+    pub needs_quorum: bool,
 }
 
 impl Options {
@@ -75,6 +77,7 @@ pub fn check(timeline: &Timeline, calls: &Calls, options: &Options) -> Option<Pr
             .and_then(|()| check_tokens::check_age(timeline, &recorded, call, options))
             .and_then(|()| check_tokens::check_refusal(timeline, call, options))
             .and_then(|()| check_own_writes(timeline, &recorded.calls, call, options))
+            .and_then(|()| check_quorum(call, options))
             .and_then(|()| check_service(call, options));
         problems.extend(checked.err().map(|summary| problem(call, summary, "")));
     }
@@ -400,6 +403,19 @@ fn has_written(call: &Call) -> bool {
         "DeleteRange" => decode::<DeleteRangeResponse>(response).deleted > 0,
         "Txn" => writes(&decode(response)),
         method => method == "Put",
+    }
+}
+
+/// Without clocks, only a quorum can tell a member that its state is current. An answer without one is usually right,
+/// so the model would notice that only under a rare fault.
+fn check_quorum(call: &Call, options: &Options) -> Result<(), String> {
+    let contacts = |at: Position| (at.committed, at.confirmations);
+    let is_alone = contacts(call.begin) == contacts(call.end);
+    match call.answer {
+        Some(Ok(_)) if options.needs_quorum && is_alone && is_linearizable(call) => {
+            Err("succeeds without asking a quorum".to_owned())
+        }
+        _ => Ok(()),
     }
 }
 

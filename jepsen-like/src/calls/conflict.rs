@@ -3,13 +3,12 @@
 //! The second call goes out before, during and after the write, and to several members. This finds stale caches,
 //! members that answer before they have caught up, and checks that a write overtakes.
 
-use std::collections::BTreeMap;
 use std::iter::repeat_with;
 
 use futures_util::future::{join, join_all};
 use prost_reflect::MethodDescriptor;
 
-use super::caller::{Caller, Route};
+use super::caller::{Caller, Channels, Route};
 use super::choose::{DRAFTS_MAX, Draft};
 use super::generate::Focus;
 use super::methods::METHODS;
@@ -21,26 +20,24 @@ use crate::workload::World;
 const MEMBERS_MAX: usize = 3;
 
 impl<W: World, L: Log> Caller<W, L> {
-    /// Returns `None` if the caller finds no such calls, or reaches no member.
-    pub(super) async fn conflict(
-        &self,
-        channels: &mut BTreeMap<usize, W::Channel>,
-        dice: &mut Dice,
-    ) -> Option<()> {
+    /// Returns `None` if the caller finds no such calls, or if a member does not answer.
+    pub(super) async fn conflict(&self, channels: &Channels<W>, dice: &mut Dice) -> Option<()> {
         let (write, other) = self.draw_conflict(dice)?;
-        let mut routes = Vec::new();
-        for place in dice.shuffled(Vec::from_iter(0..self.members.count())) {
-            // A new connection to a member that is down would delay the calls.
-            let member = self.members.at(place);
-            if routes.is_empty() || channels.contains_key(&member) && routes.len() < MEMBERS_MAX {
-                routes.extend(self.route(channels, member).await);
-            }
-        }
-        let (first, last) = (routes.first()?, routes.last()?);
+        let first = &self.route(channels, self.members.pick(dice)).await?;
+        // A new connection to a member that is down would delay the calls.
+        let others = (0..self.members.count()).map(|place| self.members.at(place));
+        let others = others.filter(|it| *it != first.member).filter_map(|it| channels.route(it));
+        let mut routes = dice.shuffled(others.collect());
+        routes.truncate(MEMBERS_MAX - 1);
+        routes.push(first.clone());
         let writer = self.credential(first, write.2.clone(), dice).await;
-        let reader = self.credential(first, other.2.clone(), dice).await;
+        let reader = match other.2.as_deref().filter(|_| dice.percent(15)) {
+            // A login is a write too, which other members may not have applied yet.
+            Some(user) => self.log_in(first, user).await,
+            None => self.credential(first, other.2.clone(), dice).await,
+        };
         if dice.percent(50) {
-            self.send_draft(last, &other, &reader).await;
+            self.send_draft(&routes[0], &other, &reader).await;
         }
         let (overlaps, [delay, other_delay]) = (dice.percent(60), [(); 2].map(|()| lead(dice)));
         let writing = async {
@@ -59,12 +56,7 @@ impl<W: World, L: Log> Caller<W, L> {
             self.send_draft(route, &other, &reader).await?;
             self.try_revoked_tokens(route, usize::from(is_of_accounts)).await
         });
-        for (route, answered) in routes.iter().zip(join_all(after).await) {
-            if answered.is_none() && dice.percent(10) {
-                channels.remove(&route.member);
-            }
-        }
-        Some(())
+        join_all(after).await.into_iter().collect()
     }
 
     async fn send_draft(

@@ -1,6 +1,8 @@
 //! Writes hundreds of keys, and removes them in one revision. The store handles large changes in batches, and random
 //! requests would never fill one.
 
+use std::time::Duration;
+
 use detcd_api::etcdserverpb::*;
 
 use super::Log;
@@ -14,6 +16,7 @@ const PUTS_PER_TXN: u64 = 128;
 /// No generated request grants this lease.
 const LEASE: i64 = 1_000;
 const TTL: i64 = 3_600;
+const CREATION_TIME: Duration = Duration::from_millis(10);
 /// Keys before and after the focus of other calls.
 const PREFIXES: [&str; 3] = ["\0", "a/", "k"];
 
@@ -46,7 +49,8 @@ impl<W: World, L: Log> Caller<W, L> {
             fragment: dice.percent(50),
             ..Default::default()
         };
-        let watch = self.open_watch(route.clone(), super::sweep::watch(create), dice).await?;
+        let mut watch = self.open_watch(route.clone(), super::sweep::watch(create), dice).await?;
+        self.read(&mut watch, CREATION_TIME).await;
         self.send_all(route, deletion.into_iter().chain([revocation]).collect(), dice).await;
         self.finish_watch(watch).await;
         Some(())

@@ -49,6 +49,8 @@ pub struct Position {
     pub local: u64,
     /// The highest index that any member had applied.
     pub committed: u64,
+    /// How often a quorum has confirmed a leader for reads.
+    pub confirmations: u64,
 }
 
 /// Whether a command changes the state, or why it is refused.

@@ -26,7 +26,7 @@ impl OwnLog {
 impl Log for OwnLog {
     fn position(&self, _member: usize) -> Position {
         let index = self.lock().entries().len() as u64;
-        Position { time: index, local: index, committed: index }
+        Position { time: index, local: index, committed: index, confirmations: 0 }
     }
 
     fn look<T>(&self, look: impl FnOnce(&Store) -> T) -> T {

@@ -48,7 +48,7 @@ impl Cluster {
 }
 
 fn at(index: u64) -> Position {
-    Position { time: index * SECOND, local: 0, committed: index }
+    Position { time: index * SECOND, local: 0, committed: index, confirmations: 0 }
 }
 
 fn header(revision: i64) -> Option<ResponseHeader> {
@@ -87,6 +87,21 @@ fn read(version: i64, serializable: bool, indexes: [u64; 2]) -> Call {
         more: false,
     };
     call("Range", &request, indexes, Ok(response))
+}
+
+#[test]
+fn a_linearizable_read_needs_a_quorum() {
+    let (cluster, options) =
+        (Cluster::with_two_puts(), Options { needs_quorum: true, ..Options::default() });
+    for (serializable, confirmations, is_right) in
+        [(false, 0, false), (false, 1, true), (true, 0, true)]
+    {
+        let mut call = read(2, serializable, [2, 2]);
+        call.end.confirmations = confirmations;
+        let calls = Calls::default();
+        calls.lock().calls.push(call);
+        assert_eq!(check(&cluster.0, &calls, &options).is_none(), is_right);
+    }
 }
 
 #[test]

@@ -21,8 +21,15 @@ const FOREIGN_HASH: &str = "none";
 #[derive(Debug, Clone)]
 pub(crate) struct ModelLog {
     members: Members,
-    /// The timeline, and the number of the members' records that it has seen.
-    state: Shared<(Timeline, usize)>,
+    state: Shared<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    timeline: Timeline,
+    /// The number of the members' records so far, and of the confirmed reads among them.
+    seen: usize,
+    confirmations: u64,
 }
 
 impl ModelLog {
@@ -31,9 +38,13 @@ impl ModelLog {
     }
 
     pub(crate) fn timeline<T>(&self, look: impl FnOnce(&Timeline) -> T) -> T {
-        let (timeline, seen) = &mut *self.state.lock();
+        let State { timeline, seen, confirmations } = &mut *self.state.lock();
         *seen += self.members.cluster.observed().look_from(*seen, |records| {
             for record in records {
+                *confirmations += u64::from(matches!(
+                    record.observation,
+                    Observation::ReadGranted { .. } | Observation::ReadAnswered { .. }
+                ));
                 if let Observation::Applied { index, revision, ref command, .. } =
                     record.observation
                     && timeline.entries().last().is_none_or(|last| last.index < index)
@@ -53,7 +64,8 @@ impl Log for ModelLog {
         let committed = self.timeline(|it| it.entries().last().map_or(0, |entry| entry.index));
         // A proxy may choose any member, or answer from its cache.
         let local = if member == PROXY { 0 } else { self.members.status(member).applied };
-        Position { time: micros(self.members.world.true_time()), local, committed }
+        let confirmations = self.state.lock().confirmations;
+        Position { time: micros(self.members.world.true_time()), local, committed, confirmations }
     }
 
     fn look<T>(&self, look: impl FnOnce(&Store) -> T) -> T {
@@ -61,7 +73,7 @@ impl Log for ModelLog {
     }
 
     fn predict(&self, commands: &[Command]) -> Prediction {
-        self.state.lock().0.predict(commands)
+        self.state.lock().timeline.predict(commands)
     }
 }
 

@@ -9,8 +9,8 @@ use sim::Streams;
 
 use super::patterns::{Pattern, Patterns};
 use super::{
-    Schedule, disk_calls, disk_loss, mistakes, named_plan, preemption, short, small_limits, source,
-    sped_up, speeds, workload,
+    Schedule, disk_calls, disk_loss, maintenance, mistakes, named_plan, preemption, short,
+    small_limits, source, sped_up, speeds, workload,
 };
 use crate::dice::Dice;
 use crate::plan::{Actor, ClusterPlan, Plan, Proxy, Step, Workload};
@@ -78,6 +78,8 @@ pub(super) fn plan(streams: &Streams) -> Plan {
         duration: Duration::ZERO,
     };
     focus(&mut draft);
+    let dice = Dice::new(source(streams, "focused maintenance"));
+    draft.steps.extend(maintenance::draw_few(dice, draft.duration));
     draft.steps.extend(preemption::draw(Dice::new(source(streams, "preemption")), draft.duration));
     named_plan(draft.cluster, draft.workload, draft.duration, draft.steps)
 }

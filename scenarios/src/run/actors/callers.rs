@@ -17,9 +17,9 @@ use crate::run::model_log::ModelLog;
 use crate::workload::{ClientSetup, Machine, Tasks};
 
 /// The callers of a run send about this many groups of calls together, however long the run is.
-const GROUPS: u32 = 200;
+const GROUPS: u32 = 170;
 /// Calls are cheaper without replication.
-const GROUPS_OF_ONE_MEMBER: u32 = 700;
+const GROUPS_OF_ONE_MEMBER: u32 = 400;
 /// A slower workload also slows the callers, so that shrinking can reduce their calls.
 const USUAL_PACE_MAX: Duration = Duration::from_millis(250);
 /// Without faults, fast machines answer within this time. It is shorter than a heartbeat and than most timers.
@@ -48,7 +48,7 @@ impl Callers {
         let limits = Limits {
             may_disable_auth: is_free && !cluster.certifies_clients() && dice.percent(40),
             may_raise_alarms: is_free && dice.percent(40),
-            may_crowd: is_free && is_fast(cluster) && !plan.sets_quota(),
+            may_crowd: is_free && is_fast(cluster) && !plan.sets_quota() && dice.percent(40),
             ttl_min: i64::MIN,
         };
         let caller = Caller {
@@ -99,6 +99,7 @@ impl Callers {
             token_ttl: token_ttl(&members.world, &plan.cluster).map(micros),
             state_loads: state_loads(members),
             has_true_clocks: !plan.moves_clocks(),
+            needs_quorum: plan.cluster.members > 1 && !plan.resizes_cluster(),
             has_one_member: members.all().count() == 1,
         };
         if let Some(problem) = log.timeline(|it| calls::check(it, &self.caller.calls, &options)) {
@@ -109,7 +110,7 @@ impl Callers {
         (responses + errors) as u64
     }
 
-    /// The time of the first step. Slow machines, earlier faults and elections leave no healthy period.
+    /// The time of the first step. Slow machines, large writes, earlier faults and elections leave no healthy period.
     fn end_of_health(&self, plan: &Plan, members: &Members) -> Duration {
         let (cluster, origin) = (&plan.cluster, members.world.trace().origin().true_time());
         let end = origin + plan.steps.first().map_or(plan.duration, |step| *step.at.start());
@@ -118,7 +119,8 @@ impl Callers {
             let mut during = records.iter().filter(|it| (self.began..end).contains(&it.time));
             during.any(|it| matches!(it.observation, Observation::Role { is_candidate: true, .. }))
         });
-        if is_fast(cluster) && !has_fault && !has_election { end } else { Duration::ZERO }
+        let is_quick = is_fast(cluster) && !self.caller.limits.may_crowd;
+        if is_quick && !has_fault && !has_election { end } else { Duration::ZERO }
     }
 }
 
