@@ -27,13 +27,14 @@ struct Draft {
 type Focus = fn(&mut Draft);
 
 /// Each focus with its weight. Cheap plans weigh more, so that every focus gets a useful share of the CPU time.
-const FOCUSES: [(Focus, u64); 21] = [
+const FOCUSES: [(Focus, u64); 22] = [
     (Draft::quorums, 25),
     (Draft::any_pattern, 8),
     (Draft::timed_faults, 9),
     (Draft::catch_up, 11),
     (Draft::storage, 48),
     (Draft::damage, 11),
+    (Draft::damaged_blocks, 8),
     (Draft::lost_disks, 6),
     (Draft::history, 10),
     (Draft::history_reads, 12),
@@ -211,6 +212,11 @@ impl Draft {
     fn damage(&mut self) {
         self.cluster.members = 3;
         self.perform(Patterns::damage_data);
+    }
+
+    fn damaged_blocks(&mut self) {
+        (self.cluster.members, self.cluster.self_repair) = (3, true);
+        self.perform(Patterns::damage_block);
     }
 
     fn lost_disks(&mut self) {

@@ -73,6 +73,7 @@ impl Liveness {
         for member in self.members.serving() {
             let Some(()) = self.serves(member, self.step_deadline()).await else { return };
         }
+        let Some(()) = self.blocks_are_repaired(plan).await else { return };
         if let Some(callers) = self.callers.take() {
             callers.sweep().await;
         }

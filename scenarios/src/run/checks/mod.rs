@@ -5,6 +5,7 @@ pub(super) mod allowed_stops;
 pub(super) mod audit_logs;
 pub(super) mod background_work;
 pub(super) mod backups;
+pub(super) mod block_repair;
 pub(super) mod change_site;
 pub(super) mod crash_recovery;
 mod effective_membership;

@@ -12,6 +12,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         }
         "stored changes" => "Every stored moment can be restored, and every gap is reported.",
         "blocking calls" => "A running member makes its disk calls outside the runtime's threads.",
+        "block repair" => "A member repairs a damaged block whose rows the other members have.",
         "bounded growth" => {
             "An idle member keeps no surplus log entries, watch events, leases or sets of voters."
         }

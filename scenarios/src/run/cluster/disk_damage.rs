@@ -12,6 +12,8 @@ pub(crate) struct DiskDamage(Shared<Records>);
 struct Records {
     lost: BTreeSet<usize>,
     damaged: BTreeSet<usize>,
+    /// The damaged members that may be unable to fetch the damaged data.
+    beyond_blocks: BTreeSet<usize>,
     misdirected: BTreeSet<usize>,
     must_refuse: BTreeSet<(usize, u64)>,
     left_down: BTreeSet<usize>,
@@ -37,8 +39,17 @@ impl DiskDamage {
         records.damaged.contains(&member) || records.misdirected.contains(&member)
     }
 
-    pub(crate) fn damage(&self, member: usize) {
-        self.0.lock().damaged.insert(member);
+    /// `has_copies` tells whether the other members can supply the damaged rows.
+    pub(crate) fn damage(&self, member: usize, has_copies: bool) {
+        let mut records = self.0.lock();
+        records.damaged.insert(member);
+        records.beyond_blocks.extend((!has_copies).then_some(member));
+    }
+
+    pub(crate) fn has_only_damaged_blocks(&self, member: usize) -> bool {
+        let Records { lost, damaged, beyond_blocks, misdirected, .. } = &*self.0.lock();
+        damaged.contains(&member)
+            && [lost, beyond_blocks, misdirected].iter().all(|it| !it.contains(&member))
     }
 
     /// Records that a misdirected write is planned.

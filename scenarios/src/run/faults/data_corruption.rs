@@ -13,6 +13,7 @@ use detcd_node::wal;
 use super::fault_log::Place;
 use crate::dice::Dice;
 use crate::run::checks::allowed_stops::FOREVER;
+use crate::run::checks::block_repair;
 use crate::run::cluster::members::Members;
 use crate::run::cluster::quorum;
 use crate::step::Damage;
@@ -86,7 +87,7 @@ pub(crate) fn damage(
         members.steps.skip_current(format!("{name} was about to be removed"));
         return;
     }
-    members.disks.damage(member);
+    members.disks.damage(member, block_repair::has_copies(members, member, name));
     members.may_stop(member, Some(FOREVER));
     let text = format!("disk of {member}: {} in {name}, byte {at}", damage.kind().name());
     members.log.begin(Place::Disk, None, text);

@@ -43,14 +43,6 @@ impl Patterns {
         self.write_sectors();
         self.now += self.dice.between(0..=40);
         self.step(step);
-        if self.dice.percent(50) {
-            // The running member then reads all its rows, while another fault may keep its peers away.
-            let (other, lasting) = (self.remember(&["any"]), self.any_time());
-            self.hit(&other, lasting);
-            let task = self.pick(&["hash", "defragment", "save-snapshot"]);
-            self.step(format!("{task} {name}"));
-            self.now += lasting;
-        }
         self.wait(1);
         self.now += self.crash(&name);
         self.wait(2);
@@ -60,6 +52,22 @@ impl Patterns {
             _ => {}
         }
         self.wait(2);
+    }
+
+    /// Damages rows that all members have stored. The member then reads them, while a fault may keep the others away.
+    pub(in crate::swarm) fn damage_block(&mut self) {
+        self.write_sectors();
+        self.now += 2_000;
+        let name = self.remember(&["leader", "follower"]);
+        let verb = self.pick(&["flip-bit", "stray-write", "break-sector"]);
+        self.step(format!("{verb} {name} files state-"));
+        let (other, lasting) =
+            (self.remember(&["any"]), self.any_time() * self.dice.between(1..=3));
+        self.hit(&other, lasting);
+        self.has_certain_fault = true;
+        let task = self.pick(&["hash", "hash", "defragment", "save-snapshot"]);
+        self.step(format!("{task} {name}"));
+        self.now += lasting;
     }
 
     fn write_sectors(&mut self) {
