@@ -1,7 +1,7 @@
 //! Sends a write together with a call whose answer the write changes.
 //!
 //! The second call goes out before, during and after the write, and to several members. This finds stale caches,
-//! members that answer before they have caught up, and checks that a write overtakes.
+//! members that answer before they have caught up, and races between a check and its use.
 
 use std::iter::repeat_with;
 

@@ -36,6 +36,7 @@ pub use self::caller::Caller;
 pub use self::check::{Options, Problem, check};
 pub use self::generate::{PASSWORDS, draw_request};
 pub use self::limits::Limits;
+pub use self::sweep::LASTING_TTL;
 pub use self::timeline::{Entry, Moment, Timeline};
 pub use self::wire::call;
 use crate::history::Micros;

@@ -18,8 +18,8 @@ use crate::workload::{WINDOW_BYTES, World};
 
 /// A sweep reads at most this many leases, and tries at most this many revoked tokens.
 const ITEMS_MAX: usize = 12;
-/// In seconds. The end of a run waits until shorter leases have expired.
-const RENEWED_TTL_MIN: i64 = 60;
+/// In seconds. A sweep renews the leases with at least this TTL, so the end of a run must revoke them.
+pub const LASTING_TTL: i64 = 60;
 const WATCH_TIME: Duration = Duration::from_millis(120);
 
 impl<W: World, L: Log> Caller<W, L> {
@@ -93,7 +93,7 @@ fn reads(store: &Store) -> Vec<Draft> {
     let lists = ["LeaseLeases", "Alarm", "AuthStatus", "UserList", "RoleList"];
     reads.extend(lists.map(|method| draft(method, &(), ROOT)));
     for &id in store.tables.leases.keys().take(ITEMS_MAX) {
-        if store.tables.leases[&id] >= RENEWED_TTL_MIN {
+        if store.tables.leases[&id] >= LASTING_TTL {
             reads.push(draft("LeaseKeepAlive", &LeaseKeepAliveRequest { id }, ROOT));
         }
         reads.push(draft("LeaseTimeToLive", &LeaseTimeToLiveRequest { id, keys: true }, ROOT));

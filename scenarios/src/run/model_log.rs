@@ -27,7 +27,7 @@ pub(crate) struct ModelLog {
 #[derive(Debug, Default)]
 struct State {
     timeline: Timeline,
-    /// The number of the members' records so far, and of the confirmed reads among them.
+    /// The number of the members' records that the timeline has seen.
     seen: usize,
     confirmations: u64,
 }

@@ -319,7 +319,9 @@ impl Run {
             rest::check(&self.members, &self.findings, self.recovery_limit()).await;
         }
         let images = crash_recovery::check(&self.members, &self.model, &self.findings).await;
-        self.work.lock().insert("a crash image was recovered".to_owned(), images);
+        self.work
+            .lock()
+            .extend((images > 0).then(|| ("a crash image was recovered".to_owned(), images)));
         self.record_files().await;
         if self.plan.cluster.has_epilogue() {
             // The members' records end here, so no later answer may enter the history.

@@ -48,8 +48,8 @@ pub struct Recovered {
     pub last_index: u64,
     pub applied: u64,
     pub state: Arc<State<SimRuntime>>,
-    /// The revision and the key of each stored row.
-    pub rows: BTreeSet<(i64, Vec<u8>)>,
+    /// The last stored value for each revision and key. `None` is a tombstone.
+    pub rows: BTreeMap<(i64, Vec<u8>), Option<Vec<u8>>>,
 }
 
 struct Opened {
@@ -132,8 +132,10 @@ impl Cluster {
         let end = Revision { main: i64::MAX, sub: 0 };
         let rows = state.storage().scan(Revision::default(), end, usize::MAX, usize::MAX).await;
         let rows = rows.map_err(text)?;
-        let rows =
-            rows.iter().map(|(revision, row)| (revision.main, RowRef::from(row).key.to_vec()));
+        let rows = rows.iter().map(|(revision, row)| {
+            let RowRef { key, value } = row.into();
+            ((revision.main, key.to_vec()), value.map(|(_, bytes)| bytes.to_vec()))
+        });
         let term = term(&found).unwrap_or(0);
         Ok(Recovered { term, last_index, applied, rows: rows.collect(), state })
     }

@@ -23,6 +23,7 @@ const LONG_WRITE_SECTORS: usize = 3;
 
 /// What a power loss after one call would have left.
 #[derive(Debug, Clone)]
+#[non_exhaustive]
 pub struct CrashImage {
     pub time: Duration,
     /// The call, such as `write of wal-*-*.log`.

@@ -66,7 +66,7 @@ impl Life {
 pub(super) struct Lives {
     by_id: BTreeMap<LeaseId, Life>,
     /// The ids that were granted again after their lease had ended.
-    reused: BTreeSet<LeaseId>,
+    pub(super) reused: BTreeSet<LeaseId>,
     /// Whether members reported the log entries that they applied, so that the end of every lease is known.
     pub(super) are_told: bool,
 }

@@ -44,7 +44,7 @@ pub(super) fn check(
             continue;
         }
         // The renewals of an id that was granted again are unknown.
-        let life = lives.get(asked.lease).filter(|life| life.grant.is_some());
+        let life = lives.get(asked.lease).filter(|_| !lives.reused.contains(&asked.lease));
         if let (Some(before), Some(life)) = (last.get(&asked.lease), life)
             && asked.ttl > before.ttl
             && before.end < asked.call

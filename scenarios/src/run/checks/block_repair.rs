@@ -11,6 +11,7 @@ use super::findings::DETAILS;
 use super::liveness::Liveness;
 use crate::plan::Plan;
 use crate::run::cluster::members::Members;
+use crate::run::faults::fault_log::Place;
 use crate::workload::{MaintenanceSession, Session, is_compaction};
 
 /// On a fast disk, a member stores its rows within this time.
@@ -36,66 +37,60 @@ pub(crate) fn has_copies(members: &Members, member: usize, file: &str) -> bool {
     // Without an earlier fault, the disks are fast and the cluster has raised its data format.
     file.ends_with(".seg")
         && members.all().count() >= 3
-        && members.log.from(0).iter().all(|fault| fault.text.ends_with("preempted"))
+        && members.log.from(0).iter().all(|it| it.place == Place::Process && it.outage.is_none())
         && members.all().all(has_stored)
 }
 
-/// The members that must repair their blocks. After a compaction, the others may lack the rows.
-fn repairing(members: &Members) -> Vec<usize> {
+/// The member that must repair its blocks. It may fail to after a compaction, or after another fault of a disk.
+fn repairing(members: &Members) -> Option<usize> {
     let compacts = |it: &Record| matches!(&it.observation, Observation::Applied { command, .. } if is_compaction(command));
     let has_compacted = members.cluster.observed().look_from(0, |all| all.iter().any(compacts));
-    let is_alone = |member: &usize| {
-        let is_sound =
-            |it: usize| !members.disks.is_damaged(it) && !members.status(it).has_lost_disk;
-        members.all().all(|other| other == *member || is_sound(other))
-    };
-    let damaged = members.all().filter(|it| members.disks.has_only_damaged_blocks(*it));
-    damaged.filter(is_alone).filter(|_| !has_compacted).collect()
+    let disk_faults = members.log.from(0).iter().filter(|it| it.place == Place::Disk).count();
+    let has_lost_disk = members.all().any(|member| members.status(member).has_lost_disk);
+    let damaged = members.all().find(|member| members.disks.has_only_damaged_blocks(*member));
+    damaged.filter(|_| disk_faults == 1 && !has_lost_disk && !has_compacted)
 }
 
 impl Liveness {
-    /// Makes each such member read all rows, and waits until its files are intact.
+    /// Makes the damaged member read all rows, and waits until its files are intact. A copy of the files does not show
+    /// an unreadable sector, so only a stop can reveal that such a sector was not repaired.
     pub(super) async fn blocks_are_repaired(&self, plan: &Plan) -> Option<()> {
-        let cluster = &plan.cluster;
+        let (members, cluster) = (&self.members, &plan.cluster);
         let applies = cluster.self_repair
             && cluster.speeds.is_default()
             && !plan.resizes_cluster()
             && !plan.has_callers();
-        for member in repairing(&self.members).into_iter().filter(|_| applies) {
+        let (deadline, mut pause) = (self.step_deadline(), PAUSE);
+        while let Some(member) = repairing(members).filter(|_| applies) {
             let is_stop = |it: &Record| {
-                it.member == member
-                    && matches!(&it.observation, Observation::Failed { reason } if reason.contains("damaged"))
+                it.member == member && matches!(it.observation, Observation::Failed { .. })
             };
-            if let Some(stop) = self.members.records().into_iter().find(is_stop) {
+            if let Some(Record { time, observation, .. }) =
+                members.records().into_iter().find(is_stop)
+            {
                 let message = format!(
-                    "member {member} stops although others have its rows{DETAILS}{:?}",
-                    stop.observation
+                    "member {member} stops although others have its rows{DETAILS}{observation:?}"
                 );
-                self.findings.add_at(stop.time, "block repair", message);
+                self.findings.add_at(time, "block repair", message);
                 return None;
             }
-            let (deadline, mut pause) = (self.step_deadline(), PAUSE);
-            let session = Session::new(self.session.machine().clone(), self.session.recorder());
-            let mut maintenance = MaintenanceSession { session, member };
-            loop {
-                maintenance.hash(0).await;
-                SimRuntime::sleep(pause).await;
-                let disk = self.members.host(member).disk().clone();
-                let files = disk
-                    .names()
-                    .into_iter()
-                    .filter_map(|it| Some((it.clone(), disk.current_bytes(&it)?)));
-                let Err(error) = self.members.cluster.recover_files(files.collect()).await else {
-                    break;
-                };
-                if self.world.true_time() >= deadline {
+            let disk = members.host(member).disk().clone();
+            let file = |name: String| Some((name.clone(), disk.current_bytes(&name)?));
+            let files = disk.names().into_iter().filter_map(file).collect();
+            match members.cluster.recover_files(files).await {
+                Ok(_) if pause > PAUSE => break,
+                Err(error) if self.world.true_time() >= deadline => {
                     let message =
                         format!("the files of member {member} stay damaged{DETAILS}{error}");
                     self.findings.add("block repair", message);
                     return None;
                 }
-                pause *= 2;
+                _ => {}
             }
+            let session = Session::new(self.session.machine().clone(), self.session.recorder());
+            MaintenanceSession { session, member }.hash(0).await;
+            SimRuntime::sleep(pause).await;
+            pause *= 2;
         }
         Some(())
     }

@@ -1,6 +1,7 @@
 //! Recovers the images that power losses would have left on the members' disks.
 //!
-//! Each must hold the model's state at its applied index, and everything that its member has promised.
+//! Each must hold the model's state at its applied index, its member's term, and the committed entries that the
+//! member has synced.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use detcd_machine::{AlarmKind, Machine};
 use detcd_node::observer::Observation;
 use futures_util::future::join_all;
 use jepsen_like::calls::{Moment, Timeline};
-use jepsen_like::history::Blob;
+use jepsen_like::history::{Blob, KeyValue};
 use jepsen_like::model::{Grant, Span};
 use sim::cluster::{Record, Recovered};
 
@@ -51,28 +52,32 @@ fn broken_promise(
     member: usize,
     time: Duration,
 ) -> Option<Problem> {
-    let own = || records.iter().filter(|it| it.member == member);
     let (mut term, mut durable, mut committed) = (0, 0, 0);
-    for record in own().filter(|it| it.time <= time) {
+    // A sync may be reported after the truncation of its entries. It then counts for nothing.
+    let mut appended = BTreeSet::new();
+    for record in records.iter().filter(|it| it.member == member && it.time <= time) {
         match record.observation {
-            Observation::Truncated { index, .. } => durable = durable.min(index),
-            // The call may have come first.
+            Observation::Truncated { index, .. } => {
+                durable = durable.min(index);
+                appended.clear();
+            }
+            // A promise of the same moment may be later than the image.
             _ if record.time == time => {}
             Observation::Voted { term: new, .. } | Observation::Acknowledged { term: new, .. } => {
                 term = new;
             }
-            Observation::Durable { index, .. } => durable = index,
+            Observation::Appended { last, last_term, .. } => _ = appended.insert((last, last_term)),
+            Observation::Durable { index, term, .. } if appended.contains(&(index, term)) => {
+                durable = index
+            }
             Observation::Committed { index, .. } => committed = index,
             _ => {}
         }
     }
-    // A sync may be reported after the truncation of its entries, but these are not committed.
     let (kept, last) = (durable.min(committed), found.last_index.max(found.applied));
-    let is_replaced = own()
-        .any(|it| matches!(it.observation, Observation::Truncated { index, .. } if index < kept));
     if found.term < term {
         Some(("the member would forget its term", format!("{} instead of {term}", found.term)))
-    } else if last < kept && !is_replaced {
+    } else if last < kept {
         Some(("the log would lose synced entries", format!("it ends at {last}, before {kept}")))
     } else {
         None
@@ -93,7 +98,7 @@ fn difference(found: &Recovered, timeline: &Timeline) -> Option<Problem> {
     ))
 }
 
-/// The changes that a read or a watch may still need, and that the database lacks.
+/// The changes that a read or a watch may still need, and that the database lacks or has with another value.
 fn missing_rows(
     found: &Recovered,
     timeline: &Timeline,
@@ -104,9 +109,12 @@ fn missing_rows(
     let everything = Span::everything();
     let changes = keys.changes()[period].iter().map(|change| &change.kv);
     let needed = Vec::from_iter(keys.span_at(&everything, moment.compacted).chain(changes));
-    let is_missing =
-        |key: &Blob, revision| !found.rows.contains(&(revision, key.as_bytes().to_vec()));
-    let missing = needed.into_iter().find(|kv| is_missing(&kv.key, kv.mod_revision));
+    let is_stored = |kv: &KeyValue| {
+        let (key, revision) = (kv.key.as_bytes(), kv.mod_revision);
+        let value = keys.at(key, revision).map(|last| last.value.as_bytes().to_vec());
+        found.rows.get(&(revision, key.to_vec())) == Some(&value)
+    };
+    let missing = needed.into_iter().find(|kv| !is_stored(kv));
     missing.map(|kv| format!("it lacks revision {} of {:?}", kv.mod_revision, kv.key)).into_iter()
 }
 

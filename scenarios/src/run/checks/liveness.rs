@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use detcd_node::runtime::Disk;
 use detcd_node::wal::TORN_TAIL;
-use jepsen_like::calls::Log;
+use jepsen_like::calls::{LASTING_TTL, Log};
 use jepsen_like::history::{Blob, LeaseRequest, LeaseResponse, RangeRequest, Request, Response};
 use openraft_rt::AsyncRuntime;
 use sim::{SimRuntime, World};
@@ -27,8 +27,6 @@ const LEASE_POLL: Duration = Duration::from_millis(250);
 /// The interval between writes that advance the revision. They are needed because some watches start fifty revisions in
 /// the future.
 const WRITE_INTERVAL: Duration = Duration::from_millis(200);
-/// In seconds. Only callers grant such leases.
-const LASTING_TTL: i64 = 60;
 /// The timeout of one request.
 pub(crate) const ATTEMPT: Duration = Duration::from_secs(2);
 

@@ -86,28 +86,34 @@ pub(crate) fn is_fresh(start: &Record, records: &[Record]) -> bool {
         && records.iter().find(is_creation).map(time) > records.iter().rfind(is_promise).map(time)
 }
 
-/// The first start after a lost disk whose state is not [fresh](is_fresh). A member may start without a state only if
-/// it has never applied the publication of its name.
+/// The first start after a lost disk whose state is not [fresh](is_fresh).
 pub(crate) fn first_stale(
-    id: impl Fn(usize) -> Option<u64>,
     records: &[Record],
     faults: &[FaultRecord],
 ) -> Option<(Duration, String)> {
     faults.iter().find_map(|fault| {
         let member = fault.member.filter(|_| fault.outage == Some(Outage::DiskLoss))?;
-        let own = || records.iter().filter(|it| it.member == member);
-        let start = own().find(|it| {
-            it.time > fault.from && matches!(it.observation, Observation::Started { .. })
-        })?;
-        let problem = match start.observation {
-            Observation::Started { applied: 1.., .. } => (!is_fresh(start, records))
-                .then_some("rejoins without a vote, or with a state from before its loss"),
-            _ => own()
-                .any(|it| it.time < fault.from && publishes(it, id(member)))
-                .then_some("starts without its log, although it had published its name"),
-        };
-        Some((start.time, format!("member {member} {}", problem?)))
+        let mut later = records.iter().filter(|it| it.member == member && it.time > fault.from);
+        let start = later.find(|it| matches!(it.observation, Observation::Started { .. }))?;
+        let has_state = matches!(start.observation, Observation::Started { applied: 1.., .. });
+        let problem = "rejoins without a vote, or with a state from before its loss";
+        (has_state && !is_fresh(start, records))
+            .then(|| (start.time, format!("member {member} {problem}")))
     })
+}
+
+/// The first start of `member` with empty files after it has applied the publication of its name.
+pub(crate) fn first_empty_start(records: &[Record], member: usize, id: u64) -> Option<Duration> {
+    use Observation::{Applied, SnapshotInstalled, Started};
+    let index = |it: &Record| match it.observation {
+        Applied { index, .. } | SnapshotInstalled { index, .. } => Some(index),
+        _ => None,
+    };
+    let published = index(records.iter().find(|it| publishes(it, Some(id)))?);
+    let own = records.iter().filter(|it| it.member == member);
+    let mut later = own.skip_while(|it| index(it) < published);
+    let start = later.find(|it| matches!(it.observation, Started { applied: 0, last_log: 0, .. }));
+    start.map(|it| it.time)
 }
 
 #[cfg(test)]
@@ -116,10 +122,9 @@ mod tests {
     use prost::Message;
 
     use super::*;
-    use crate::run::faults::fault_log::Place;
 
     /// Member 1 has the id 1. It applies the name of `published`, loses its disk, and starts without a log.
-    fn is_stale(published: u64) -> bool {
+    fn is_refused(published: u64) -> bool {
         let name = peer::MemberAttributes { id: published, name: "n".into(), ..Default::default() };
         let command = Some(peer::command::Command::MemberAttributes(name));
         let command = peer::Command { command, requester: None }.encode_to_vec().into();
@@ -137,20 +142,12 @@ mod tests {
             let time = Duration::from_secs(seconds);
             Record { time, member: 1, incarnation: 1, observation, witness: None }
         });
-        let loss = FaultRecord {
-            from: Duration::from_secs(2),
-            to: None,
-            place: Place::Disk,
-            member: Some(1),
-            outage: Some(Outage::DiskLoss),
-            text: String::new(),
-        };
-        first_stale(|_| Some(1), &records, &[loss]).is_some()
+        first_empty_start(&records, 1, 1).is_some()
     }
 
     #[test]
     fn only_a_member_without_a_published_name_may_start_without_its_log() {
-        assert!(is_stale(1));
-        assert!(!is_stale(2));
+        assert!(is_refused(1));
+        assert!(!is_refused(2));
     }
 }

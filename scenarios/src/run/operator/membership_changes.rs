@@ -269,8 +269,13 @@ impl ChangeExecutor {
         if members.iter().any(|it| it.is_learner) && self.dice.percent(50) {
             members.retain(|it| it.is_learner);
         }
-        self.operator.confirm_urls(via, self.dice.pick(&members)).await.then_some(())?;
-        let problem = self.changes.differs(&self.operator.list(via).await?)?;
+        let before = self.dice.pick(&members);
+        self.operator.confirm_urls(via, before).await.then_some(())?;
+        let after = self.operator.list(via).await?;
+        // A new member may publish its name meanwhile.
+        let is_changed = !before.name.is_empty() && !after.contains(before);
+        let changed = || is_changed.then(|| format!("the member list lacks {before:?}"));
+        let problem = self.changes.differs(&after).or_else(changed)?;
         self.changes.findings.add("membership", format!("after an update, {problem}"));
         None
     }

@@ -91,6 +91,15 @@ impl Run {
         if let Some((record, message)) = recovered_commits::first_loss(own) {
             self.findings.add_at(record.time, "recovered commit", message);
         }
+        for member in self.members.all() {
+            let id = self.members.id(member);
+            if let Some(at) = id.and_then(|id| rejoins::first_empty_start(records, member, id)) {
+                let message = format!(
+                    "member {member} starts without its log, although it has published its name"
+                );
+                self.findings.add_at(at, "rejoin", message);
+            }
+        }
     }
 
     pub fn finish(self, stopped: Option<Violation>) -> Ran {
@@ -107,9 +116,7 @@ impl Run {
             self.findings.add_at(at, "undetected damage", message);
         }
         let faults = self.members.log.from(0);
-        if let Some((at, message)) =
-            rejoins::first_stale(|it| self.members.id(it), records, &faults)
-        {
+        if let Some((at, message)) = rejoins::first_stale(records, &faults) {
             self.findings.add_at(at, "rejoin", message);
         }
         let tally = self.recorder.tally();
