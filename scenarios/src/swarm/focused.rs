@@ -49,7 +49,7 @@ const FOCUSES: [(Focus, u64); 22] = [
     (Draft::calls, 38),
     (Draft::maintenance, 12),
     (Draft::audit, 5),
-    (Draft::takeover, 5),
+    (Draft::takeover, 9),
 ];
 
 pub(super) fn plan(streams: &Streams) -> Plan {
