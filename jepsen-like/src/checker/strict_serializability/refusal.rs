@@ -84,7 +84,8 @@ fn unjust(
         RefusalKind::Compacted => {
             let compacted = committed.compactions.possible_by(end);
             let inclusive = i64::from(matches!(request, Request::Compact(_)));
-            let just = revisions.iter().any(|revision| *revision < compacted + inclusive);
+            let just =
+                revisions.iter().any(|revision| *revision < compacted.saturating_add(inclusive));
             (!just).then(|| {
                 format!(
                     "was refused as compacted, but no compaction beyond {compacted} was \

@@ -18,6 +18,8 @@ use crate::workload::{MaintenanceSession, Session, is_compaction};
 const STORED_WITHIN: Duration = Duration::from_millis(1_300);
 /// The first wait between two recoveries of a copy of the disk.
 const PAUSE: Duration = Duration::from_millis(150);
+/// The member restarts before the wait of this length, because only a start or a scrub reads a segment's sorted keys.
+const RESTART_PAUSE: Duration = PAUSE.saturating_mul(16);
 
 /// Whether the other members can supply every row of this file of `member`.
 pub(crate) fn has_copies(members: &Members, member: usize, file: &str) -> bool {
@@ -84,6 +86,10 @@ impl Liveness {
                         format!("the files of member {member} stay damaged{DETAILS}{error}");
                     self.findings.add("block repair", message);
                     return None;
+                }
+                Err(_) if pause == RESTART_PAUSE => {
+                    members.processes.kill(member);
+                    members.processes.restart(member);
                 }
                 _ => {}
             }

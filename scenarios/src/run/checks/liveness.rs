@@ -88,13 +88,22 @@ impl Liveness {
         let Some(()) = self.automatic_compaction(plan).await else { return };
         let Some(()) = self.physical_compaction(plan).await else { return };
         // Members with damaged disks need not serve, but they must replicate the log while they run.
-        let running = || self.members.all().filter(|member| self.members.is_up(*member)).collect();
+        let members = self.members.clone();
+        let running = || Vec::from_iter(members.all().filter(|member| members.is_up(*member)));
         if self.converge(running, self.step_deadline()).await.is_some() {
             self.bounded(plan).await;
             self.blocking_calls();
             self.settled_disk(plan).await;
             if !plan.cluster.quick_end {
                 self.calm(plan).await;
+                // Those writes wait only for serving members, so a damaged and slow one may now be far behind.
+                let applied =
+                    running().into_iter().map(|member| self.members.status(member).applied);
+                let backlog = applied.clone().max().unwrap_or(0) - applied.min().unwrap_or(0);
+                let extra = plan.cluster.speeds.slack() * u32::try_from(backlog).unwrap_or(0);
+                let Some(()) = self.converge(running, self.step_deadline() + extra).await else {
+                    return;
+                };
             }
             if plan.cluster.overwrites > 0 {
                 self.stay_level(&plan.cluster).await;
