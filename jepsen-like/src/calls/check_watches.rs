@@ -118,6 +118,7 @@ impl<'a> Checker<'a> {
         let is_valid =
             Span::new(&key, &end).contains(key.as_bytes()) && request.start_revision >= 0;
         if response.canceled {
+            require(response.watch_id == WHOLE_STREAM, "is refused with an id", response)?;
             let may_be_taken = request.watch_id != 0 && self.used.contains(&request.watch_id);
             let needs_login = [Error::InvalidAuthToken, Error::AuthOldRevision]
                 .iter()

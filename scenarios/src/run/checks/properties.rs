@@ -32,14 +32,34 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         }
         "takeover" => "After a takeover, any quorum serves all entries that etcd has acknowledged.",
         "audit users" => "Each line of an audit log names the user of its change.",
-        "liveness: minority" => {
-            "A member without a quorum says so, and ends the streams that require a leader."
-        }
         "effective membership" => "Raft uses the last membership in the member's log.",
         "growth" => {
             "A healed cluster overwrites the same keys without growing in memory or on disk."
         }
         "JSON gateway" => "The JSON gateway answers in the JSON form of the response's type.",
+        "member failure" => "A member stops by itself only after a fault of its disk.",
+        "member panic" => "A member never panics.",
+        "membership" => "The member list reflects every acknowledged membership change.",
+        "mistake" => "An operator's mistake neither mixes two clusters nor harms the intended one.",
+        "move-leader" => "After an acknowledged leadership transfer, the chosen member is leader.",
+        "needless refusal" => {
+            "A member refuses a request for an alarm only after that alarm was raised."
+        }
+        "rejoin" => "A member rejoins with a state that is newer than all its forgotten promises.",
+        "reload" => "A member accepts valid settings and refuses invalid ones.",
+        "retention" => "Automatic compaction keeps the history of its period.",
+        "recovered commit" => "A restarted member knows the commit index that its log has stored.",
+        "settled disk" => "An idle member's commits, purges and compactions reach its disk.",
+        "undetected damage" => "A member detects damaged data before it uses that data.",
+        _ => return rule_of_liveness(checker).or_else(|| rule_under_accidents(checker)),
+    })
+}
+
+fn rule_of_liveness(checker: &str) -> Option<&'static str> {
+    Some(match checker {
+        "liveness: minority" => {
+            "A member without a quorum says so, and ends the streams that require a leader."
+        }
         "liveness: compaction" => "A healed cluster completes its compactions.",
         "liveness: convergence" => "Healed members reach the same state.",
         "liveness: discovery" => "Founders find each other once the discovery service works.",
@@ -60,21 +80,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "liveness: service" => "Every healed member serves requests.",
         "liveness: users" => "A cluster without faults accepts new users.",
         "liveness: watch" => "After healing, every watch receives all events.",
-        "member failure" => "A member stops by itself only after a fault of its disk.",
-        "member panic" => "A member never panics.",
-        "membership" => "The member list reflects every acknowledged membership change.",
-        "mistake" => "An operator's mistake neither mixes two clusters nor harms the intended one.",
-        "move-leader" => "After an acknowledged leadership transfer, the chosen member is leader.",
-        "needless refusal" => {
-            "A member refuses a request for an alarm only after that alarm was raised."
-        }
-        "rejoin" => "A member rejoins with a state that is newer than all its forgotten promises.",
-        "reload" => "A member accepts valid settings and refuses invalid ones.",
-        "retention" => "Automatic compaction keeps the history of its period.",
-        "recovered commit" => "A restarted member knows the commit index that its log has stored.",
-        "settled disk" => "An idle member's commits, purges and compactions reach its disk.",
-        "undetected damage" => "A member detects damaged data before it uses that data.",
-        _ => return rule_under_accidents(checker),
+        _ => return None,
     })
 }
 
