@@ -26,7 +26,7 @@ use crate::workload::{Channel, End, Endpoints, Recorder, StopSign, WINDOW_BYTES,
 pub(super) const PATIENCE: Duration = Duration::from_millis(1_500);
 const SHORT_PATIENCE: Duration = Duration::from_millis(250);
 const GROUPS_PER_SWEEP: u64 = 150;
-const GROUPS_PER_CROWD: u64 = 250;
+const GROUPS_PER_BULK_WRITE: u64 = 250;
 /// A caller has at most this many groups of calls in flight.
 const GROUPS_MAX: usize = 8;
 const CONFLICTS_PERCENT: u64 = 25;
@@ -96,8 +96,8 @@ impl<W: World, L: Log> Caller<W, L> {
             channels.lock().remove(&member);
         }
         let route = self.route(channels, member).await?;
-        if self.limits.may_crowd && dice.below(GROUPS_PER_CROWD) == 0 {
-            return self.crowd(&route, &mut dice).await;
+        if self.limits.may_write_in_bulk && dice.below(GROUPS_PER_BULK_WRITE) == 0 {
+            return self.write_in_bulk(&route, &mut dice).await;
         }
         if dice.below(GROUPS_PER_SWEEP) == 0 {
             return self.sweep(&route, &mut dice).await;

@@ -406,8 +406,8 @@ fn has_written(call: &Call) -> bool {
     }
 }
 
-/// Without clocks, only a quorum can tell a member that its state is current. An answer without one is usually right,
-/// so the model would notice that only under a rare fault.
+/// A linearizable call needs a reply from a quorum between its begin and its end. A member that skips this step usually
+/// still gives the right answer, so a check of the answer alone would rarely find the bug.
 fn check_quorum(call: &Call, options: &Options) -> Result<(), String> {
     let contacts = |at: Position| (at.committed, at.confirmations);
     let is_alone = contacts(call.begin) == contacts(call.end);

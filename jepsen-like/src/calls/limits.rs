@@ -17,7 +17,7 @@ pub struct Limits {
     /// Whether they may raise NOSPACE.
     pub may_raise_alarms: bool,
     /// Whether they may write over a thousand keys at once.
-    pub may_crowd: bool,
+    pub may_write_in_bulk: bool,
     /// In seconds.
     pub ttl_min: i64,
 }

@@ -4,13 +4,13 @@
 //! is right if the model gives it in one of the states between the call and its return. A simulated run reads the log
 //! from its members. On a real cluster, a single [sequential](sequential) caller's own writes are the log.
 
+mod bulk_write;
 mod caller;
 mod check;
 mod check_tokens;
 mod check_watches;
 mod choose;
 mod conflict;
-mod crowd;
 mod generate;
 mod limits;
 pub mod methods;

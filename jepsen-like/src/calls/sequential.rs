@@ -94,7 +94,7 @@ pub async fn run<W: World>(machine: W, count: usize) -> Result<Calls, Problem> {
         limits: Limits {
             may_disable_auth: true,
             may_raise_alarms: true,
-            may_crowd: false,
+            may_write_in_bulk: false,
             ttl_min: 3_600,
         },
         certificate: None,

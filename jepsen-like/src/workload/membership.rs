@@ -72,7 +72,7 @@ impl<W: World> Operator<W> {
     }
 
     /// Sets the peer URLs that `member` already has. Returns whether the update has succeeded.
-    pub async fn confirm_urls(&mut self, via: usize, member: &Member) -> bool {
+    pub async fn update_with_same_urls(&mut self, via: usize, member: &Member) -> bool {
         let Some(client) = self.session.caller(via, CONNECT_PATIENCE).await else { return false };
         let request = MemberUpdateRequest { id: member.id, peer_ur_ls: member.peer_ur_ls.clone() };
         let mut cluster = client.cluster();

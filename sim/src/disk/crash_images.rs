@@ -18,7 +18,7 @@ use crate::random::{Key, Stream};
 const IMAGES_MAX: usize = 8;
 /// Copies of a larger disk would take most of a run's time.
 const DISK_BYTES_MAX: u64 = 4 << 20;
-/// A write of this many sectors can lose its middle.
+/// From this many unsynced sectors on, a power loss can keep the first and the last, and lose one between them.
 const LONG_WRITE_SECTORS: usize = 3;
 
 /// What a power loss after one call would have left.

@@ -20,7 +20,7 @@ use crate::workload::{ClientSetup, Machine, Tasks};
 const GROUPS: u32 = 170;
 /// Calls are cheaper without replication.
 const GROUPS_OF_ONE_MEMBER: u32 = 400;
-/// A slower workload also slows the callers, so that shrinking can reduce their calls.
+/// Plans rarely draw a slower pace. When shrinking goes beyond it, it slows the callers by the same factor.
 const USUAL_PACE_MAX: Duration = Duration::from_millis(250);
 /// Without faults, fast machines answer within this time. It is shorter than a heartbeat and than most timers.
 const LATENCY_MAX: Duration = Duration::from_millis(90);
@@ -48,7 +48,10 @@ impl Callers {
         let limits = Limits {
             may_disable_auth: is_free && !cluster.certifies_clients() && dice.percent(40),
             may_raise_alarms: is_free && dice.percent(40),
-            may_crowd: is_free && is_fast(cluster) && !plan.sets_quota() && dice.percent(40),
+            may_write_in_bulk: is_free
+                && is_fast(cluster)
+                && !plan.sets_quota()
+                && dice.percent(40),
             ttl_min: i64::MIN,
         };
         let caller = Caller {
@@ -100,7 +103,7 @@ impl Callers {
             state_loads: state_loads(members),
             has_true_clocks: !plan.moves_clocks(),
             needs_quorum: plan.cluster.members > 1 && !plan.resizes_cluster(),
-            has_one_member: members.all().count() == 1,
+            has_one_member: members.cluster.size() == 1,
         };
         if let Some(problem) = log.timeline(|it| calls::check(it, &self.caller.calls, &options)) {
             let message = format!("{}{DETAILS}{}", problem.summary, problem.details);
@@ -119,7 +122,7 @@ impl Callers {
             let mut during = records.iter().filter(|it| (self.began..end).contains(&it.time));
             during.any(|it| matches!(it.observation, Observation::Role { is_candidate: true, .. }))
         });
-        let is_quick = is_fast(cluster) && !self.caller.limits.may_crowd;
+        let is_quick = is_fast(cluster) && !self.caller.limits.may_write_in_bulk;
         if is_quick && !has_fault && !has_election { end } else { Duration::ZERO }
     }
 }

@@ -18,7 +18,8 @@ use crate::workload::{MaintenanceSession, Session, is_compaction};
 const STORED_WITHIN: Duration = Duration::from_millis(1_300);
 /// The first wait between two recoveries of a copy of the disk.
 const PAUSE: Duration = Duration::from_millis(150);
-/// The member restarts before the wait of this length, because only a start or a scrub reads a segment's sorted keys.
+/// The wait doubles each time. When it reaches this length, the check restarts the member, because only a start or a
+/// scrub reads the sorted keys of a segment.
 const RESTART_PAUSE: Duration = PAUSE.saturating_mul(16);
 
 /// Whether the other members can supply every row of this file of `member`.

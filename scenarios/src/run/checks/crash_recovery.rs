@@ -53,7 +53,7 @@ fn broken_promise(
     time: Duration,
 ) -> Option<Problem> {
     let (mut term, mut durable, mut committed) = (0, 0, 0);
-    // A sync may be reported after the truncation of its entries. It then counts for nothing.
+    // A member may report a sync after it has truncated those entries. Only syncs of later appends count.
     let mut appended = BTreeSet::new();
     for record in records.iter().filter(|it| it.member == member && it.time <= time) {
         match record.observation {

@@ -270,7 +270,7 @@ impl ChangeExecutor {
             members.retain(|it| it.is_learner);
         }
         let before = self.dice.pick(&members);
-        self.operator.confirm_urls(via, before).await.then_some(())?;
+        self.operator.update_with_same_urls(via, before).await.then_some(())?;
         let after = self.operator.list(via).await?;
         // A new member may publish its name meanwhile.
         let is_changed = !before.name.is_empty() && !after.contains(before);

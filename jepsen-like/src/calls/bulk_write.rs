@@ -22,7 +22,11 @@ const PREFIXES: [&str; 3] = ["\0", "a/", "k"];
 
 impl<W: World, L: Log> Caller<W, L> {
     /// Stops at the first call without an answer.
-    pub(super) async fn crowd(&self, route: &Route<W::Channel>, dice: &mut Dice) -> Option<()> {
+    pub(super) async fn write_in_bulk(
+        &self,
+        route: &Route<W::Channel>,
+        dice: &mut Dice,
+    ) -> Option<()> {
         let (prefix, transactions) = (*dice.pick(&PREFIXES), *dice.pick(&[3, 3, 5, 9]));
         let key = |number: u64| format!("{prefix}~{number:04}");
         let (first, end) = (key(0), key(transactions * PUTS_PER_TXN));
