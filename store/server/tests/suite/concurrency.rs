@@ -7,7 +7,7 @@ use std::time::Duration;
 use detcd_api::Client;
 use detcd_api::etcdserverpb::*;
 use detcd_api::v3electionpb::{CampaignRequest, LeaderKey, ProclaimRequest};
-use detcd_api::v3lockpb::LockRequest;
+use detcd_api::v3lockpb::{LockRequest, UnlockRequest};
 use tonic::{Code, Request, Status};
 
 use crate::member::{self, Channel};
@@ -166,7 +166,34 @@ async fn g91_a_waiter_gets_the_lock_when_those_before_it_have_given_up() {
             () = world.eventually((3, 3)) => {}
         }
     }
-    let unlock = detcd_api::v3lockpb::UnlockRequest { key: held.key };
-    client.lock().unlock(unlock).await.unwrap();
+    client.lock().unlock(UnlockRequest { key: held.key }).await.unwrap();
     patient.await.unwrap();
+}
+
+#[tokio::test]
+async fn g91_a_waiter_whose_key_is_created_again_goes_to_the_end_of_the_queue() {
+    let world = World::new().await;
+    let (client, lease) = (&world.client, world.grant().await);
+    let acquire = async |lease| client.lock().lock(lock("l", lease)).await.unwrap().into_inner();
+    let unlock =
+        async |key| client.lock().unlock(UnlockRequest { key }).await.unwrap().into_inner();
+    let held = acquire(0).await;
+    let second = async {
+        world.eventually((2, 2)).await;
+        let held = acquire(0).await;
+        client.kv().put(PutRequest::new("guarded", "")).await.unwrap();
+        unlock(held.key).await
+    };
+    // The client gives up on its first call without cancelling it, and tries again.
+    let retry = async {
+        world.eventually((3, 3)).await;
+        unlock(format!("l/{lease:x}").into()).await;
+        let release = async {
+            world.eventually((3, 3)).await;
+            unlock(held.key).await
+        };
+        tokio::join!(acquire(lease), release)
+    };
+    let (first, released, _) = tokio::join!(acquire(lease), second, retry);
+    assert!(first.header.unwrap().revision >= released.header.unwrap().revision);
 }
