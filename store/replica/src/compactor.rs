@@ -75,13 +75,14 @@ impl<R: Runtime> Compactor<R> {
             leads(&now).then_some(now.vote.leader_id.term)
         };
         let Some(term) = term else { return false };
-        if revision <= 0 {
+        // An idle cluster would otherwise write and apply the same compaction in every interval.
+        if revision <= self.state.with_machine(|machine| machine.compact_revision()).max(0) {
             return true;
         }
         let command = Command::Compact(Compact { revision });
         let proposal = Proposal::new(&Requester::Member, &command);
         match self.local.propose_in_term(proposal, term).await {
-            // Already compacted up to `revision`, for example because nothing was written since the last run.
+            // A client's compaction came first.
             Ok(Reply {
                 answer: Some(Answer { outcome: Err(Rejection::Compacted), .. }), ..
             }) => true,

@@ -69,3 +69,18 @@ fn k17_compaction_by_revision_keeps_the_retention_of_the_last_valid_reload() {
         assert_eq!(compacted_after(301).await, 101 - 10);
     });
 }
+
+#[test]
+fn an_idle_cluster_logs_no_further_automatic_compactions() {
+    let mut config = ClusterConfig::with_members(1);
+    config.member.auto_compaction = Retention::Period(SECOND);
+    run_client(1, config, async |cluster, client| {
+        SimRuntime::sleep(5 * SECOND).await;
+        overwrite(&client, 3).await;
+        SimRuntime::sleep(5 * SECOND).await;
+        assert_eq!(cluster.look(1, 0).expect("the member runs").compact_revision, 4);
+        let applied = cluster.observed().status(1).applied;
+        SimRuntime::sleep(10 * SECOND).await;
+        assert_eq!(cluster.observed().status(1).applied, applied);
+    });
+}
