@@ -53,7 +53,10 @@ const MACHINES: [Feature; 4] = [
 
 const SETTINGS: [Feature; 18] = [
     ("backlog", 20, |it, dice| it.cluster.sizes.pending_bytes = Some(*dice.pick(&[500, 5_000]))),
-    ("compaction", 25, |it, dice| it.cluster.auto_compaction = dice.millis(300..=3_000)),
+    ("compaction", 25, |it, dice| {
+        // A compaction syncs several times. More of them than the disk can do would make writes time out.
+        it.cluster.auto_compaction = it.slack() * 2 + dice.millis(300..=3_000);
+    }),
     ("checks", 25, |it, dice| it.cluster.corruption_checks = dice.millis(300..=2_000)),
     ("quota", 20, |it, dice| {
         (it.cluster.quota, it.cluster.auto_disarm) = (QUOTA, dice.percent(50));
