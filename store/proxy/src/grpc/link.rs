@@ -25,6 +25,7 @@ use tower_service::Service as _;
 use super::caller::Caller;
 use super::codec::Messages;
 use super::memory::WINDOW_BYTES;
+use super::pool::Pool;
 use super::reader::Reader;
 use super::{methods, nonzero, writer};
 use crate::DIAL_LIMIT;
@@ -33,12 +34,12 @@ use crate::flags::GrpcProxy;
 /// Members disconnect clients that ping too often. gRPC's Go client has the same minimum.
 const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);
 
-/// The proxy's two connections to one member, shared by all clients.
+/// The proxy's connections to one member, shared by all clients.
 pub(super) struct Link {
     pub(super) url: Url,
     pub(super) calls: Connection,
-    /// A separate connection, so that watches cannot starve `calls` by exhausting the per-connection stream limit.
-    pub(super) watches: Connection,
+    /// Separate connections, so that watches cannot starve `calls` by exhausting the per-connection stream limit.
+    pub(super) watches: Pool,
     /// Signalled when the proxy gives up on this link; the next call then fails over.
     pub(super) abandoned: Stop,
 }
@@ -100,7 +101,7 @@ impl Connector {
     pub(super) async fn link<R: Runtime>(&self, url: Url) -> Result<Link, String> {
         let connect = || self.connect::<R>(&url, WINDOW_BYTES);
         let (calls, watches) = tokio::try_join!(connect(), connect())?;
-        Ok(Link { url, calls, watches, abandoned: Stop::default() })
+        Ok(Link { url, calls, watches: Pool::new(watches), abandoned: Stop::default() })
     }
 
     pub(super) async fn connect<R: Runtime>(

@@ -15,6 +15,7 @@ mod methods;
 mod namespace;
 mod ordering;
 mod pages;
+mod pool;
 mod reader;
 mod registry;
 mod router;

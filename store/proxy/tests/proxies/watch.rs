@@ -139,3 +139,20 @@ async fn only_watchers_that_opt_in_get_fragments_and_progress_notifications() {
     asking.expect(4, 4).await;
     asking.expect(4, 4).await;
 }
+
+#[tokio::test]
+async fn the_stream_limit_of_a_member_does_not_limit_the_watchers_of_its_proxy() {
+    let config = Config { max_concurrent_streams: 2, ..Config::default() };
+    let member = Member::with("http", config).await;
+    let (_proxy, user) = grpc_proxy(&member.address, "").await;
+    let mut watch = user.stream().await;
+    for number in 0..7 {
+        let key = number.to_string().into();
+        let creating = watch.create(WatchCreateRequest { key, ..Default::default() });
+        tokio::time::timeout(Duration::from_secs(60), creating).await.unwrap();
+    }
+    for number in 0..7 {
+        user.put(&number.to_string(), "").await.unwrap();
+        assert_eq!(watch.next().await.unwrap().watch_id, number);
+    }
+}

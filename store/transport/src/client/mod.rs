@@ -131,6 +131,11 @@ impl Channel {
     pub fn is_closed(&self) -> bool {
         self.state.is_closed.load(Ordering::Relaxed)
     }
+
+    /// How many requests the peer lets run at once. Further requests wait.
+    pub fn streams_max(&self) -> usize {
+        self.sender.current_max_send_streams()
+    }
 }
 
 /// Flow-control window of a stream in bytes.

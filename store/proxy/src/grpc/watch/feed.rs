@@ -21,7 +21,7 @@ use super::group::{Feed, Subscriber};
 use super::inbox::Notification;
 use super::{WatchSpec, Watches};
 use crate::grpc::codec::{Messages, decode, encode};
-use crate::grpc::link::{Failure, Link, next_message};
+use crate::grpc::link::{Connection, Failure, Link, next_message};
 use crate::grpc::{memory, methods};
 
 /// Delay before the watchers of a failed feed resume. Prevents a busy loop if a member ends each watch at once.
@@ -31,6 +31,7 @@ const HUGE_RESPONSE_PAUSE: Duration = Duration::from_secs(10);
 
 pub(super) struct UpstreamWatch {
     link: Arc<Link>,
+    _connection: Arc<Connection>,
     requests: mpsc::Sender<Bytes>,
     responses: Messages,
     start_revision: i64,
@@ -64,7 +65,9 @@ impl UpstreamWatch {
         let open = |link: Arc<Link>| async move {
             let (requests, later) = mpsc::channel(1);
             let all = stream::iter([create.clone()]).chain(ReceiverStream::new(later)).boxed();
-            let reader = match link.watches.call(methods::WATCH, &spec.caller, all).await {
+            let connect = watches.upstream.connector.connect::<R>(&link.url, memory::WINDOW_BYTES);
+            let connection = link.watches.reserve(connect).await.map_err(Failure::Unsent)?;
+            let reader = match connection.call(methods::WATCH, &spec.caller, all).await {
                 Err(Failure::Refused(it)) if it.message() == lacks_memory().message() => {
                     return Ok(None);
                 }
@@ -74,7 +77,14 @@ impl UpstreamWatch {
             let mut responses =
                 reader.messages(move |bytes| ready(memory::admit_events::<R>(&account, bytes)));
             let created = decode(next_message(&mut responses).await?)?;
-            Ok(Some(Self { link, requests, responses, start_revision, created }))
+            Ok(Some(Self {
+                link,
+                _connection: connection,
+                requests,
+                responses,
+                start_revision,
+                created,
+            }))
         };
         watches.upstream.attempt(true, open).await
     }
