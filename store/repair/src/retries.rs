@@ -132,3 +132,25 @@ impl File for Retrying<dyn File> {
         result
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use detcd_testing::disk::TestDisk;
+
+    use super::*;
+
+    #[test]
+    fn a_full_disk_gives_up_damaged_files_and_keeps_diverged_ones() {
+        let disk = TestDisk::new();
+        for name in ["state.redb.damaged-1", "state.redb.diverged-1"] {
+            disk.put(name, &[1; 100]);
+        }
+        let file = reclaiming(Arc::new(disk.clone())).open("state.redb", true).unwrap();
+        disk.leave_room(Some(10));
+        file.write_at(0, &[2; 10]).unwrap();
+        assert_eq!(disk.names().len(), 3);
+        file.write_at(10, &[2; 100]).unwrap();
+        assert_eq!(disk.names(), ["state.redb", "state.redb.diverged-1"]);
+        assert_eq!(file.write_at(110, &[2]).unwrap_err().kind(), io::ErrorKind::StorageFull);
+    }
+}

@@ -1,5 +1,6 @@
 //! Damages the files of members, and checks what their repairs leave.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use detcd_api::etcdserverpb::*;
@@ -13,6 +14,8 @@ use openraft_rt::{AsyncRuntime, Watch};
 use sim::{ClusterConfig, SimRuntime};
 
 use crate::operator::*;
+
+type Files = BTreeMap<String, Vec<u8>>;
 
 /// Self-repair is on, every read reaches the disk, and the seed chooses the sizes of chunks.
 pub(crate) fn repairing(seed: u64, members: usize, edit: fn(&mut Config)) -> ClusterConfig {
@@ -75,28 +78,36 @@ impl Operator {
 
     /// Restarts the member on unusable files, and returns their names.
     pub(crate) fn ruin(&self, member: usize) -> Vec<String> {
-        let disk = self.disk(member);
-        let read = |name: String| (disk.current_bytes(&name).unwrap(), name);
-        let mut files = Vec::from_iter(disk.names().into_iter().map(read));
-        let log = disk.names().into_iter().find(|name| wal::is_segment(name)).unwrap();
-        let mut flip = |name: &str| files.iter_mut().find(|it| it.1 == name).unwrap().0[20] ^= 1;
+        let mut files = self.files(member);
+        let log = files.keys().find(|name| wal::is_segment(name)).unwrap().clone();
+        let mut flip = |name: &str| files.get_mut(name).unwrap()[20] ^= 1;
         match below(6) {
             0 => flip(&log),
             1 => flip(STATE_FILE),
             2 => [&log, STATE_FILE].into_iter().for_each(flip),
-            3 => files.retain(|(_, name)| !name.ends_with(".seg")),
-            4 => files.retain(|(_, name)| name != STATE_FILE),
+            3 => files.retain(|name, _| !name.ends_with(".seg")),
+            4 => files.retain(|name, _| name != STATE_FILE),
             _ => files.clear(),
         }
+        self.restart_with_files(member, &files);
+        files.into_keys().collect()
+    }
+
+    pub(crate) fn files(&self, member: usize) -> Files {
+        let disk = self.disk(member);
+        let read = |name: String| (name.clone(), disk.current_bytes(&name).unwrap());
+        disk.names().into_iter().map(read).collect()
+    }
+
+    pub(crate) fn restart_with_files(&self, member: usize, files: &Files) {
         self.cluster.lose_disk(member);
-        let mount = disk.mount();
-        for (bytes, name) in &files {
+        let mount = self.disk(member).mount();
+        for (name, bytes) in files {
             let file = mount.open(name, true).unwrap();
             file.write_at(0, bytes).and_then(|()| file.sync()).unwrap();
         }
         mount.sync_dir().unwrap();
         self.cluster.restart(member);
-        files.into_iter().map(|(_, name)| name).collect()
     }
 
     /// Kills the member, and opens its database.

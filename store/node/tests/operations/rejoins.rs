@@ -1,5 +1,6 @@
 //! A member without a usable log or database rejoins with the leader's state.
 
+use detcd_api::etcdserverpb::PutRequest;
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_node::observer::Observation::{Acknowledged, Appended, Started, Voted};
 use detcd_node::{storage, wal};
@@ -110,5 +111,36 @@ fn each_member_of_a_grown_cluster_rejoins_unless_the_leader_is_in_doubt() {
         assert!(!op.has_started(3), "a leader in doubt sends its state");
         remove(&api, op.id(3)).await.unwrap();
         op.await_removal(3).await;
+    });
+}
+
+#[test]
+fn files_that_a_rejoin_has_replaced_count_in_no_quorum() {
+    operate(1, repairing(1, 3, |_| {}), async |op| {
+        let (revision, replaced) = (op.write_history(true).await, op.files(3));
+        rejoin(op, 3, revision, async {}).await;
+        op.await_service(3).await;
+        let mut kv = op.api(1).await.kv();
+        op.cluster.kill(2);
+        op.allow_failure(3);
+        op.restart_with_files(3, &replaced);
+        for _ in 0..5 {
+            let answer = timeout(1_000, kv.put(PutRequest::new("a", ""))).await;
+            assert!(answer.is_none_or(|it| it.is_err()), "the replaced files complete a quorum");
+        }
+        op.cluster.restart(2);
+        op.await_replacement(3).await;
+        op.assert_keys(&op.keys(1).await).await;
+    });
+}
+
+#[test]
+fn a_member_neither_uses_nor_replaces_the_files_of_another_member() {
+    operate(1, repairing(1, 3, |_| {}), async |op| {
+        op.write_history(true).await;
+        op.cluster.kill(2);
+        op.restart_with_files(3, &op.files(2));
+        op.await_failure(3, "mount this member's own volume").await;
+        assert!(!op.has_set_aside(3));
     });
 }

@@ -1,11 +1,13 @@
 //! Whether a member without data starts, given what its peers tell it.
 
 use detcd_api::peer::{DescribeReply, MemberDescription};
+use detcd_node::bootstrap::STARTING;
 use detcd_node::config::ClusterState::{Existing, New};
 use detcd_node::raft::plausibility::NUMBER_MAX;
 use prost::Message;
+use tonic::Status;
 
-use crate::fixture::{Fixture, simulate, wait};
+use crate::fixture::{Fixture, PATIENCE, simulate, wait, within};
 use crate::scripted_peer::{Reply, STRANGER, ScriptedPeer, answer_as, unanswered};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,5 +90,17 @@ fn a_member_without_data_starts_only_with_consent_and_votes_only_in_later_terms(
                 }
             }
         }
+    });
+}
+
+#[test]
+fn a_majority_of_empty_founders_waits_for_a_member_that_loads_its_data() {
+    simulate(0..1, async |fixture, _| {
+        let reply = Err(Status::unavailable(STARTING));
+        let reply = answer_as(fixture, 3, reply, |reply: &mut Reply, _, _| reply.clone());
+        wait(5_000).await;
+        assert!(!fixture.has_data(1) && !fixture.has_data(2));
+        *reply.lock().unwrap() = unanswered();
+        assert!(within(PATIENCE, async || fixture.has_data(1) && fixture.has_data(2)).await);
     });
 }

@@ -1,6 +1,7 @@
 //! Which votes a member grants, and which responses elect it.
 
 use detcd_api::peer::{Vote, VoteRequest, VoteResponse};
+use detcd_node::observer::Observation;
 use detcd_node::raft::plausibility::NUMBER_MAX;
 use prost::Message;
 
@@ -89,5 +90,41 @@ fn only_a_valid_response_elects_a_candidate() {
         assert!(within(PATIENCE, async || fixture.state(1).is_leader).await);
         wait(1_200).await;
         assert_eq!(fixture.status(1).await.leader, 0, "nobody has followed the leader");
+    });
+}
+
+/// Otherwise the member with the longest log could stay in a term that all others refuse.
+#[test]
+fn a_member_takes_a_higher_term_from_the_refusal_of_its_pre_vote() {
+    simulate(0..1, async |fixture, _| {
+        fixture.settle().await;
+        [1, 2].into_iter().for_each(|member| fixture.kill(member));
+        let term = fixture.state(1).term + 10;
+        let higher = Vote { term, node_id: fixture.id(3), committed: false };
+        answer_as(fixture, 3, higher, |vote, method, _| match method {
+            "PreVote" => {
+                Ok(VoteResponse { vote: Some(*vote), ..Default::default() }.encode_to_vec())
+            }
+            _ => unanswered(),
+        });
+        fixture.restart(1);
+        assert!(within(PATIENCE, async || fixture.state(1).term == term).await);
+    });
+}
+
+/// It may have lost entries that its followers have, and would write other entries under their log ids.
+#[test]
+fn a_leader_does_not_resume_its_term_after_a_restart() {
+    simulate(0..1, async |fixture, _| {
+        fixture.settle().await;
+        let (term, seen) = (fixture.state(1).term, fixture.observed().look_from(0, <[_]>::len));
+        fixture.power_loss(1);
+        fixture.restart(1);
+        assert!(fixture.serves(1, PATIENCE).await);
+        for record in fixture.observed().records_from(seen) {
+            if let Observation::Role { term: led, is_leader: true, .. } = record.observation {
+                assert!(led > term, "member {} leads in term {led}", record.member);
+            }
+        }
     });
 }
