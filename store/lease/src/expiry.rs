@@ -181,6 +181,16 @@ impl<I: Instant> ExpiryQueue<I> {
         expired
     }
 
+    /// Whether `id` still names the lease that [`expire`](Self::expire) has returned.
+    pub(super) fn is_ending(&self, id: i64) -> bool {
+        self.leases.get(&id).is_some_and(|kept| kept.ending)
+    }
+
+    /// Whether `id` still names the lease that [`checkpoint`](Self::checkpoint) has returned.
+    pub(super) fn is_checkpointing(&self, id: i64) -> bool {
+        self.leases.get(&id).is_some_and(|kept| kept.checkpointing)
+    }
+
     /// Reschedules a failed revocation for `at`. Does nothing if this member is no longer the leader of `term`.
     pub(super) fn retry(&mut self, term: u64, id: i64, at: I) {
         let kept = self.leases.get_mut(&id).filter(|_| self.term == Some(term));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use detcd_machine::{Command, LeaseCommand, Rejection, Requester};
+use detcd_machine::{Command, LeaseCheckpoint, LeaseCommand, Rejection, Requester};
 use detcd_raft::leader_ops::{LeaderError, LeaderOps};
 use detcd_raft::{Proposal, Raft, Reply, leads};
 use detcd_runtime::Runtime;
@@ -137,7 +137,7 @@ impl<R: Runtime> Lessor<R> {
         let now = InstantOf::<R>::now();
         let expired = self.deadlines.expiry().expire(now, pacing::REVOKES_PER_BATCH_MAX);
         let revoked: Vec<bool> = stream::iter(expired)
-            .map(|id| self.revoke(term, id))
+            .map(|id| self.local.without_grants(vec![id], self.revoke(term, id)))
             .buffer_unordered(pacing::REVOKES_IN_FLIGHT_MAX)
             .collect()
             .await;
@@ -146,6 +146,10 @@ impl<R: Runtime> Lessor<R> {
 
     /// Returns whether the lease is gone.
     async fn revoke(&self, term: u64, id: i64) -> bool {
+        // A client may have revoked the lease meanwhile, and granted its id again.
+        if !self.deadlines.expiry().is_ending(id) {
+            return true;
+        }
         let revoke = Command::Lease(LeaseCommand::Revoke { id });
         match self.local.propose_in_term(Proposal::new(&Requester::Member, &revoke), term).await {
             // The revocation was refused, for example because of an alarm.
@@ -182,13 +186,21 @@ impl<R: Runtime> Lessor<R> {
             if due.is_empty() {
                 return;
             }
-            let command = Command::Lease(LeaseCommand::Checkpoint(due.clone()));
-            if let Err(error) =
-                self.local.propose_in_term(Proposal::new(&Requester::Member, &command), term).await
-            {
-                tracing::warn!(%error, "checkpointing leases failed");
-            }
-            self.deadlines.expiry().settle(term, &due, InstantOf::<R>::now());
+            let ids = due.iter().map(|it| it.id).collect();
+            self.local.without_grants(ids, self.replicate(term, due)).await;
         }
+    }
+
+    async fn replicate(&self, term: u64, mut due: Vec<LeaseCheckpoint>) {
+        due.retain(|it| self.deadlines.expiry().is_checkpointing(it.id));
+        if due.is_empty() {
+            return;
+        }
+        let command = Command::Lease(LeaseCommand::Checkpoint(due.clone()));
+        let proposal = Proposal::new(&Requester::Member, &command);
+        if let Err(error) = self.local.propose_in_term(proposal, term).await {
+            tracing::warn!(%error, "checkpointing leases failed");
+        }
+        self.deadlines.expiry().settle(term, &due, InstantOf::<R>::now());
     }
 }

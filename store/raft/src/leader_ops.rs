@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use detcd_machine::{Command, LeaseCommand};
 use detcd_runtime::Runtime;
 use detcd_runtime::tasks::Tasks;
 use openraft::errors::ClientWriteError;
 
+use super::lease_grants::LeaseGrants;
 use super::liveness_probe::LivenessProbe;
 use super::log_store::LogStore;
 use super::network::Links;
@@ -52,6 +54,7 @@ pub struct LeaderOps<R: Runtime> {
     member_id: u64,
     readers: Arc<Readers<Result<LogId, LeaderError>>>,
     in_flight: InFlight,
+    lease_grants: Arc<LeaseGrants>,
     liveness_probe: LivenessProbe<R>,
     log_store: Option<LogStore<R>>,
     observer: Arc<dyn Observer>,
@@ -64,6 +67,7 @@ impl<R: Runtime> Clone for LeaderOps<R> {
             member_id: self.member_id,
             readers: self.readers.clone(),
             in_flight: self.in_flight.clone(),
+            lease_grants: self.lease_grants.clone(),
             liveness_probe: self.liveness_probe.clone(),
             log_store: self.log_store.clone(),
             observer: self.observer.clone(),
@@ -85,9 +89,17 @@ impl<R: Runtime> LeaderOps<R> {
         let read_index = ReadIndexRounds::new(raft.clone(), links.clone(), member_id, patience);
         let log_store = links.log_store().cloned();
         let liveness_probe = LivenessProbe::new(raft.clone(), links, member_id, patience);
-        let (readers, in_flight) = (Arc::default(), InFlight::default());
-        let local =
-            Self { raft, member_id, readers, in_flight, liveness_probe, log_store, observer };
+        let (readers, in_flight, lease_grants) = Default::default();
+        let local = Self {
+            raft,
+            member_id,
+            readers,
+            in_flight,
+            lease_grants,
+            liveness_probe,
+            log_store,
+            observer,
+        };
         let (rounds, stop) = (local.clone(), tasks.stop().clone());
         let closing = local.readers.closing();
         tasks.spawn(async move {
@@ -124,13 +136,26 @@ impl<R: Runtime> LeaderOps<R> {
         self.write(proposal, Some(term), None).await
     }
 
+    /// Runs `work` while no grant of these lease ids is in flight. The applied state then tells which lease an id names,
+    /// and an entry that `work` proposes cannot hit a later lease with the same id.
+    pub async fn without_grants<T>(&self, ids: Vec<i64>, work: impl Future<Output = T>) -> T {
+        let _hold = self.lease_grants.hold(ids).await;
+        work.await
+    }
+
     async fn write(
         &self,
         proposal: Proposal,
         term: Option<u64>,
         admitted: Option<Admitted>,
     ) -> Result<Reply, LeaderError> {
-        let (responder, answered) = Answering::<R, _>::new(admitted);
+        let grant = match proposal.decoded() {
+            Ok((_, Command::Lease(LeaseCommand::Grant(grant)))) => {
+                Some(self.lease_grants.admit(grant.id).await)
+            }
+            _ => None,
+        };
+        let (responder, answered) = Answering::<R, _>::new(admitted, grant);
         let mut write = self.raft.write(proposal).responder(responder);
         if let Some(term) = term {
             write = write.with_leader(term);

@@ -20,6 +20,7 @@ mod leader_commit;
 mod leader_contact;
 mod leader_of;
 pub mod leader_ops;
+mod lease_grants;
 mod liveness_probe;
 pub mod log_store;
 mod metered;

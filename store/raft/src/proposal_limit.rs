@@ -13,6 +13,7 @@ use openraft::type_config::TypeConfigExt as _;
 use openraft_rt::OneshotSender as _;
 
 use super::TypeConfig;
+use super::lease_grants::Claim;
 
 /// Maximum number of proposals in flight. etcd has the same limit on entries that are committed but not yet applied.
 const PROPOSALS_MAX: usize = 5000;
@@ -75,20 +76,24 @@ impl Drop for Admitted {
 pub struct Answering<R: Runtime, T: Send + 'static> {
     answer: OneshotSenderOf<TypeConfig<R>, T>,
     admitted: Option<Admitted>,
+    grant: Option<Claim>,
 }
 
 impl<R: Runtime, T: Send + 'static> Answering<R, T> {
     /// Creates a responder and its receiver. `admitted` is `None` for the leader's own proposals, which are not
     /// counted.
-    pub(super) fn new(admitted: Option<Admitted>) -> (Self, OneshotReceiverOf<TypeConfig<R>, T>) {
+    pub(super) fn new(
+        admitted: Option<Admitted>,
+        grant: Option<Claim>,
+    ) -> (Self, OneshotReceiverOf<TypeConfig<R>, T>) {
         let (answer, answered) = TypeConfig::<R>::oneshot();
-        (Self { answer, admitted }, answered)
+        (Self { answer, admitted, grant }, answered)
     }
 }
 
 impl<R: Runtime, T: Send + 'static> Responder<TypeConfig<R>, T> for Answering<R, T> {
     fn on_complete(self, result: T) {
-        drop(self.admitted);
+        drop((self.admitted, self.grant));
         // Sending fails if the proposer has stopped waiting.
         let _ = self.answer.send(result);
     }

@@ -4,10 +4,12 @@
 use std::time::Duration;
 
 use detcd_api::Client;
-use detcd_api::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, RangeRequest};
+use detcd_api::etcdserverpb::*;
 use detcd_transport::Channel;
+use futures_util::future::join;
 use futures_util::{StreamExt, stream};
 use openraft_rt::{AsyncRuntime, Instant};
+use sim::disk::Stall;
 use sim::{ClientHost, Cluster, ClusterConfig, SimInstant, SimRuntime, run_client};
 
 const LIMIT: Duration = Duration::from_secs(2);
@@ -245,4 +247,40 @@ fn twenty_thousand_leases_end_within_two_seconds_and_delay_no_put() {
             SimRuntime::sleep(PAUSE).await;
         }
     });
+}
+
+#[test]
+fn neither_the_expiry_nor_the_checkpoint_of_a_lease_hits_a_later_lease_with_its_id() {
+    const STALL: Duration = Duration::from_millis(2_500);
+    // During the stall, the shorter lease expires, and the longer one is due for a checkpoint.
+    for first_ttl in [2, 20] {
+        let mut config = ClusterConfig::with_members(1);
+        config.member.lease_checkpoint_interval = Duration::from_secs(2);
+        run_client(1, config, async move |cluster, host| {
+            let leases = async || host.api(1, LIMIT).await.unwrap().lease();
+            let grant = async |ttl| {
+                leases().await.lease_grant(LeaseGrantRequest { id: 7, ttl }).await.unwrap();
+            };
+            SimRuntime::sleep(LIMIT).await;
+            grant(first_ttl).await;
+            SimRuntime::sleep(Duration::from_secs(1)).await;
+            let disk = cluster.host(1).disk().clone();
+            disk.set_faults_for(PAUSE, |it| it.sync_stalls = Stall::new(STALL, "wal"));
+            let revoking =
+                async { leases().await.lease_revoke(LeaseRevokeRequest { id: 7 }).await };
+            let granting = async {
+                SimRuntime::sleep(PAUSE).await;
+                grant(100).await;
+            };
+            join(revoking, granting).await.0.unwrap();
+            SimRuntime::sleep(2 * PAUSE).await;
+            // A new leader takes the remaining time from the last checkpoint.
+            cluster.kill(1);
+            cluster.restart(1);
+            SimRuntime::sleep(LIMIT).await;
+            let request = LeaseTimeToLiveRequest { id: 7, keys: false };
+            let left = leases().await.lease_time_to_live(request).await.unwrap().into_inner().ttl;
+            assert!(left > 90, "{left} s are left after a lease of {first_ttl} s");
+        });
+    }
 }
