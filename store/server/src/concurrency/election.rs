@@ -77,13 +77,22 @@ async fn win<R: Runtime>(
         if own.is_some_and(|own| own.value != value) {
             announce(client, &leader, value, lease).await?;
         }
-        client.wait_for_predecessors(&prefix, rev - 1, gone).await
+        client.wait_for_turn(&prefix, &leader.key, rev, gone).await
     };
-    if let Err(status) = waited.await {
-        client.give_up(resign(client, leader)).await;
-        return Err(status);
+    match waited.await {
+        // As in etcd, a candidate whose key is gone succeeds. Its next `Proclaim` fails.
+        Ok(own) => {
+            let rev = own.kvs.first().map_or(rev, |own| own.create_revision);
+            Ok(CampaignResponse {
+                header: entered.header,
+                leader: Some(LeaderKey { rev, ..leader }),
+            })
+        }
+        Err(status) => {
+            client.give_up(resign(client, leader)).await;
+            Err(status)
+        }
     }
-    Ok(CampaignResponse { header: entered.header, leader: Some(leader) })
 }
 
 async fn proclaim<R: Runtime>(

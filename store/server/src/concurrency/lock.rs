@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use detcd_api::Error;
-use detcd_api::etcdserverpb::{Compare, RangeRequest, RangeResponse, RequestOp, TxnRequest};
+use detcd_api::etcdserverpb::{Compare, RangeRequest, RequestOp, TxnRequest};
 use detcd_api::v3lockpb::lock_server::Lock;
 use detcd_api::v3lockpb::{LockRequest, LockResponse, UnlockRequest, UnlockResponse};
 use detcd_runtime::Runtime;
@@ -57,32 +57,13 @@ async fn acquire<R: Runtime>(
     if found(&entered, 1).is_none_or(|owner| owner.create_revision == own_revision) {
         return Ok(LockResponse { header: entered.header, key });
     }
-    match wait_for_turn(client, prefix, &key, own_revision, gone).await {
+    match client.wait_for_turn(prefix, &key, own_revision, gone).await {
         // The caller's key is gone, usually because its lease has ended during the wait.
         Ok(own) if own.kvs.is_empty() => Err(Error::SessionExpired.into()),
         Ok(own) => Ok(LockResponse { header: own.header, key }),
         Err(status) => {
             client.give_up(client.delete(key)).await;
             Err(status)
-        }
-    }
-}
-
-/// Waits until `key` is the oldest with `prefix`, and reads it.
-async fn wait_for_turn<R: Runtime>(
-    client: &Client<R>,
-    prefix: &Bytes,
-    key: &Bytes,
-    mut created: i64,
-    gone: &Stop,
-) -> Result<RangeResponse, Status> {
-    loop {
-        client.wait_for_predecessors(prefix, created - 1, gone).await?;
-        let own = client.range(RangeRequest::key(key.clone())).await?;
-        match own.kvs.first() {
-            // Other calls have deleted the key and created it again, so it has more predecessors.
-            Some(kv) if kv.create_revision != created => created = kv.create_revision,
-            _ => return Ok(own),
         }
     }
 }

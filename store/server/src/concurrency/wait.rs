@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
-use detcd_api::etcdserverpb::{RangeRequest, WatchCreateRequest, WatchResponse};
+use detcd_api::etcdserverpb::{RangeRequest, RangeResponse, WatchCreateRequest, WatchResponse};
 use detcd_api::mvccpb::event::EventType;
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
@@ -50,9 +50,28 @@ impl<R: Runtime> Client<R> {
         Ok(Changes { responses })
     }
 
+    /// Waits until `key` is the oldest with `prefix`, and reads it. The result is empty if the key is gone by then.
+    pub(super) async fn wait_for_turn(
+        &self,
+        prefix: &Bytes,
+        key: &Bytes,
+        mut created: i64,
+        gone: &Stop,
+    ) -> Result<RangeResponse, Status> {
+        loop {
+            self.wait_for_predecessors(prefix, created - 1, gone).await?;
+            let own = self.range(RangeRequest::key(key.clone())).await?;
+            match own.kvs.first() {
+                // Other calls have deleted the key and created it again, so it has more predecessors.
+                Some(kv) if kv.create_revision != created => created = kv.create_revision,
+                _ => return Ok(own),
+            }
+        }
+    }
+
     /// Waits until all keys with `prefix` that were created at or before `newest` are deleted. Fails if the caller
     /// disconnects. Watches only the newest of these keys, so each deletion wakes only one waiter.
-    pub(super) async fn wait_for_predecessors(
+    async fn wait_for_predecessors(
         &self,
         prefix: &Bytes,
         newest: i64,

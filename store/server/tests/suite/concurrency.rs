@@ -197,3 +197,32 @@ async fn g91_a_waiter_whose_key_is_created_again_goes_to_the_end_of_the_queue() 
     let (first, released, _) = tokio::join!(acquire(lease), second, retry);
     assert!(first.header.unwrap().revision >= released.header.unwrap().revision);
 }
+
+#[tokio::test]
+async fn g92_a_candidate_whose_key_is_created_again_goes_to_the_end_of_the_queue() {
+    let world = World::new().await;
+    let (client, lease) = (&world.client, world.grant().await);
+    let win = async |lease| {
+        let elected = client.election().campaign(campaign("e", lease)).await.unwrap();
+        elected.into_inner().leader.unwrap()
+    };
+    let delete = async |key: bytes::Bytes| {
+        client.kv().delete_range(DeleteRangeRequest::key(key)).await.unwrap()
+    };
+    let leading = win(0).await;
+    let second = async {
+        world.eventually((2, 2)).await;
+        delete(win(0).await.key).await
+    };
+    let retry = async {
+        world.eventually((3, 3)).await;
+        delete(format!("e/{lease:x}").into()).await;
+        let release = async {
+            world.eventually((3, 3)).await;
+            delete(leading.key).await
+        };
+        tokio::join!(win(lease), release).0
+    };
+    let (first, _, again) = tokio::join!(win(lease), second, retry);
+    assert_eq!(first, again);
+}
