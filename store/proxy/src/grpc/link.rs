@@ -38,8 +38,8 @@ const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);
 pub(super) struct Link {
     pub(super) url: Url,
     pub(super) calls: Connection,
-    /// Separate connections, so that watches cannot starve `calls` by exhausting the per-connection stream limit.
-    pub(super) watches: Pool,
+    /// Separate connections, so that lasting calls cannot use up the streams of `calls`.
+    pub(super) lasting: Pool,
     /// Signalled when the proxy gives up on this link; the next call then fails over.
     pub(super) abandoned: Stop,
 }
@@ -100,8 +100,8 @@ impl Connector {
 
     pub(super) async fn link<R: Runtime>(&self, url: Url) -> Result<Link, String> {
         let connect = || self.connect::<R>(&url, WINDOW_BYTES);
-        let (calls, watches) = tokio::try_join!(connect(), connect())?;
-        Ok(Link { url, calls, watches: Pool::new(watches), abandoned: Stop::default() })
+        let (calls, lasting) = tokio::try_join!(connect(), connect())?;
+        Ok(Link { url, calls, lasting: Pool::new(lasting), abandoned: Stop::default() })
     }
 
     pub(super) async fn connect<R: Runtime>(

@@ -16,8 +16,9 @@ use tonic::Status;
 
 use super::caller::Caller;
 use super::codec::{Messages, decode, encode};
-use super::link::{Connector, Failure, Link};
+use super::link::{Connection, Connector, Failure, Link};
 use super::memory::ResultRoom;
+use super::pool::too_many_streams;
 use super::{endpoint_health, memory, methods};
 
 /// etcd's client takes this exact message to mean that the request was never sent, and retries even writes.
@@ -72,6 +73,27 @@ impl<R: Runtime> Upstream<R> {
         linked.map(Arc::new)
     }
 
+    async fn connect_again(
+        &self,
+        link: &Arc<Link>,
+        window_bytes: u32,
+    ) -> Result<Connection, Failure> {
+        let problem = match self.connector.connect::<R>(&link.url, window_bytes).await {
+            Ok(connection) => return Ok(connection),
+            Err(problem) => problem,
+        };
+        // The member may just be at its connection limit. Abandon the shared link only if a probe fails too.
+        Err(match endpoint_health::probe::<R>(link.clone()).await {
+            Ok(()) => Failure::Refused(Status::unavailable(problem)),
+            Err(_) => Failure::Unsent(problem),
+        })
+    }
+
+    /// Returns a connection for a call that can last for any time. Keep it until the call ends.
+    pub(super) async fn reserve(&self, link: &Arc<Link>) -> Result<Arc<Connection>, Failure> {
+        link.lasting.reserve(self.connect_again(link, memory::WINDOW_BYTES).boxed()).await
+    }
+
     /// Runs `call`, failing over to the next endpoint if the link breaks. Unless `is_repeatable`, retries only after
     /// `Failure::Unsent`, so that the call executes at most once.
     pub(super) async fn attempt<T, F>(
@@ -118,7 +140,12 @@ impl<R: Runtime> Upstream<R> {
         let call = |link: Arc<Link>| async move {
             let account = account.clone();
             let admit = move |bytes| memory::admit_written::<R>(&account, bytes);
-            link.calls.unary(path, caller, admit, request.clone()).await
+            let reserved = match path {
+                methods::LOCK | methods::CAMPAIGN => Some(self.reserve(&link).await?),
+                _ => None,
+            };
+            let connection = reserved.as_deref().unwrap_or(&link.calls);
+            connection.unary(path, caller, admit, request.clone()).await
         };
         self.attempt(false, call).await
     }
@@ -174,24 +201,13 @@ impl<R: Runtime> Upstream<R> {
         account: &Account,
         request: &Bytes,
     ) -> Result<Messages, Status> {
-        let place = self.streams.clone().try_acquire_owned();
-        let place =
-            place.map_err(|_| Status::resource_exhausted("the proxy has too many streams"))?;
+        let place = self.streams.clone().try_acquire_owned().map_err(|_| too_many_streams())?;
         let window_bytes = match path {
             methods::OBSERVE => memory::OBSERVE_WINDOW_BYTES,
             _ => memory::WINDOW_BYTES,
         };
         let call = |link: Arc<Link>| async move {
-            let own = match self.connector.connect::<R>(&link.url, window_bytes).await {
-                Ok(own) => own,
-                // The member may just be at its connection limit. Abandon the shared link only if a probe fails too.
-                Err(problem) => {
-                    return Err(match endpoint_health::probe::<R>(link.clone()).await {
-                        Ok(()) => Failure::Refused(Status::unavailable(problem)),
-                        Err(_) => Failure::Unsent(problem),
-                    });
-                }
-            };
+            let own = self.connect_again(&link, window_bytes).await?;
             let responses = own.call(path, caller, stream::iter([request.clone()]).boxed()).await?;
             Ok((responses, own))
         };

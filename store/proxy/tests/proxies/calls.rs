@@ -2,9 +2,11 @@
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::*;
+use detcd_api::v3lockpb::{LockRequest, UnlockRequest};
+use detcd_node::config::Config;
 use tonic::Code;
 
-use crate::daemon::eventually;
+use crate::daemon::{PATIENCE, eventually};
 use crate::relay::Relay;
 use crate::user::User;
 use crate::world::{Member, grpc_proxy, page, until_own_metric};
@@ -180,4 +182,18 @@ async fn ordered_reads_do_not_go_back_after_a_failover() {
     eventually("a refusal", async || user.cached().await.err().filter(is_behind)).await;
     behind.user().await.put("a", "2").await.unwrap();
     assert_eq!(user.cached().await.unwrap(), "a=2");
+}
+
+#[tokio::test]
+async fn more_waiters_than_the_member_has_streams_do_not_block_an_unlock() {
+    let config = Config { max_concurrent_streams: 2, ..Config::default() };
+    let member = Member::with("http", config).await;
+    let (_proxy, user) = grpc_proxy(&member.address, "").await;
+    let turns = (0..7).map(async |_| {
+        let held = user.client.lock().lock(LockRequest { name: "l".into(), lease: 0 }).await;
+        let key = held.unwrap().into_inner().key;
+        user.client.lock().unlock(UnlockRequest { key }).await.unwrap();
+    });
+    tokio::time::timeout(PATIENCE, futures_util::future::join_all(turns)).await.unwrap();
+    assert_eq!(user.all().await.unwrap(), "");
 }

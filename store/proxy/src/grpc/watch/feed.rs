@@ -44,7 +44,7 @@ fn request(request: RequestUnion) -> Bytes {
 }
 
 impl UpstreamWatch {
-    /// `None` if the member has no memory for another stream now.
+    /// `None` if the member has no memory or no connection for another stream now.
     pub(super) async fn open<R: Runtime>(
         watches: &Watches<R>,
         spec: &WatchSpec,
@@ -65,8 +65,10 @@ impl UpstreamWatch {
         let open = |link: Arc<Link>| async move {
             let (requests, later) = mpsc::channel(1);
             let all = stream::iter([create.clone()]).chain(ReceiverStream::new(later)).boxed();
-            let connect = watches.upstream.connector.connect::<R>(&link.url, memory::WINDOW_BYTES);
-            let connection = link.watches.reserve(connect).await.map_err(Failure::Unsent)?;
+            let connection = match watches.upstream.reserve(&link).await {
+                Err(Failure::Refused(_)) => return Ok(None),
+                connection => connection?,
+            };
             let reader = match connection.call(methods::WATCH, &spec.caller, all).await {
                 Err(Failure::Refused(it)) if it.message() == lacks_memory().message() => {
                     return Ok(None);
