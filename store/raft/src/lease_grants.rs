@@ -82,3 +82,32 @@ impl Drop for Claim {
         self.grants.released.notify_waiters();
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    #[test]
+    fn a_grant_waits_for_the_hold_of_its_id() {
+        let grants = Arc::new(LeaseGrants::default());
+        let hold = grants.hold(vec![1, 2]).now_or_never().unwrap();
+        assert!(grants.admit(3).now_or_never().is_some());
+        let mut grant = pin!(grants.admit(2));
+        assert!(grant.as_mut().now_or_never().is_none());
+        drop(hold);
+        assert!(grant.now_or_never().is_some());
+    }
+
+    #[test]
+    fn a_cancelled_hold_leaves_no_claim() {
+        let grants = Arc::new(LeaseGrants::default());
+        let grant = grants.admit(1).now_or_never().unwrap();
+        assert!(grants.hold(vec![1]).now_or_never().is_none());
+        drop(grant);
+        assert!(grants.counts().is_empty());
+    }
+}
