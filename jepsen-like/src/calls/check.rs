@@ -26,6 +26,8 @@ const LOCAL_REFUSALS: [Error; 7] = [
 ];
 /// The permission for these is checked in an earlier state than the one that answers.
 const CHECKED_EARLY: [&str; 4] = ["LeaseGrant", "LeaseKeepAlive", "LeaseTimeToLive", "Alarm"];
+/// The refusals of these methods that follow the check of the permission.
+const LATE_REFUSALS: [Error; 2] = [Error::NoSpace, Error::LeaseExist];
 const REPORT_DELAY: Micros = 1_000_000;
 /// In seconds. A member raises a lower TTL to its minimum, which is at most this.
 const TTL_MIN_MAX: i64 = 10;
@@ -237,9 +239,12 @@ impl<'a> Open<'a> {
         self.was_disabled |= !accounts.is_enabled;
         self.was_valid |= is_valid(&self.call.credential, &accounts);
         let is_known = self.was_valid || !accounts.is_enabled;
-        if self.answer.is_ok() && is_known && CHECKED_EARLY.contains(&method) {
+        let error = self.answer.err().and_then(Error::from_status);
+        let was_permitted =
+            self.answer.is_ok() || error.is_some_and(|it| LATE_REFUSALS.contains(&it));
+        if was_permitted && is_known && CHECKED_EARLY.contains(&method) {
             let refusals = store.predict(&self.command).0.err().unwrap_or_default();
-            if refusals.iter().all(|it| [Error::NoSpace, Error::LeaseExist].contains(it)) {
+            if refusals.iter().all(|it| LATE_REFUSALS.contains(it)) {
                 (self.command.by, self.was_valid) = (Requester::Cluster, true);
             }
         }
@@ -249,7 +254,7 @@ impl<'a> Open<'a> {
             return false;
         }
         // A member ignores credentials while authentication is disabled.
-        let lacks_user = self.answer.err().and_then(Error::from_status) == Some(Error::UserEmpty);
+        let lacks_user = error == Some(Error::UserEmpty);
         let was_admitted = self.was_disabled && method == "LeaseRevoke" && !lacks_user;
         let by = if was_admitted { Requester::admitted() } else { Requester::Anonymous };
         let anonymous = Command { by, ..self.command.clone() };
