@@ -29,6 +29,8 @@ const POLL: Duration = Duration::from_millis(100);
 const PERIOD_MAX: Duration = Duration::from_secs(10);
 /// With small chunks, the removal of a longer history would take most of a run's CPU time.
 pub(super) const REVISIONS_MAX: i64 = 1_000;
+/// A compaction and the hashes before it walk the index in chunks, and each chunk ends with a pause.
+const COMPACTION_TIME_PER_CHUNK: Duration = Duration::from_millis(50);
 
 impl Liveness {
     /// A disk call on a runtime thread takes no simulated time. In production, it stalls the heartbeats. A process
@@ -112,7 +114,8 @@ impl Liveness {
             self.serves(member, deadline).await?;
             let revision = self.session.recorder().knowledge(|known| known.revision);
             let request = Request::Compact(CompactRequest { revision, physical: true });
-            if self.session.call(member, request, self.limit).await.is_some() {
+            let limit = self.limit + self.compaction_time(member, plan);
+            if self.session.call(member, request, limit).await.is_some() {
                 self.session
                     .recorder()
                     .knowledge(|known| known.compacted = known.compacted.max(revision));
@@ -121,6 +124,13 @@ impl Liveness {
             SimRuntime::sleep(POLL).await;
         }
         self.missed("liveness: compaction", "a physical compaction is not answered".to_owned())
+    }
+
+    /// The time that small chunks add to a compaction of this member.
+    pub(super) fn compaction_time(&self, member: usize, plan: &Plan) -> Duration {
+        let keys = self.members.cluster.look(member, 0).map_or(0, |view| view.known_keys);
+        let chunks = plan.cluster.sizes.chunk_rows.map_or(0, |rows| keys / rows.max(1));
+        COMPACTION_TIME_PER_CHUNK * u32::try_from(chunks).unwrap_or(u32::MAX)
     }
 
     /// Checks that a watch without events gets a progress notification without asking.

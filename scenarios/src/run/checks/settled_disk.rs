@@ -25,7 +25,8 @@ impl Liveness {
         let member = *serving.get(revision.unsigned_abs() as usize % serving.len().max(1))?;
         let view = cluster.look(member, 0)?;
         let is_quick = revision <= REVISIONS_MAX && plan.cluster.speeds.is_default();
-        let (begin, deadline, mut pause) = (self.world.true_time(), self.step_deadline(), PAUSE);
+        let deadline = self.step_deadline() + self.compaction_time(member, plan);
+        let (begin, mut pause) = (self.world.true_time(), PAUSE);
         loop {
             SimRuntime::sleep(pause).await;
             let lag = match cluster.read_copy(&cluster.copy_disk(member, View::Durable)).await {
