@@ -208,6 +208,14 @@ impl<'a> Open<'a> {
             error.is_some_and(|it| LOCAL_REFUSALS.contains(&it)) || !is_linearizable(call);
         let first = if is_local { call.begin.local } else { call.begin.committed };
         let mut command = command_of(call);
+        // A stream keeps the revision of its first chunk, and a compaction can overtake that revision.
+        if command.method == "RangeStream" && error == Some(Error::Compacted) {
+            let mut request: RangeRequest = decode(&command.request);
+            if request.revision <= 0 {
+                request.revision = timeline.at(first).revision;
+            }
+            command.request = request.encode_to_vec().into();
+        }
         if let (Some(token), Requester::User { auth_revision, .. }) =
             (call.credential.token().filter(|token| token.is_signed()), &mut command.by)
         {
