@@ -49,10 +49,14 @@ fn check_order(before: &LeaderLine, after: &LeaderLine, findings: &mut Findings)
 
 fn check_leader(line: &LeaderLine, committed: &Committed<'_>, findings: &mut Findings) {
     let state = &committed.state;
-    let kv = state.at(line.key.as_bytes(), line.mod_revision);
-    let is_real = kv.is_some_and(|kv| {
-        (kv.create_revision, kv.mod_revision, &kv.value)
-            == (line.create_revision, line.mod_revision, &line.value)
+    // A transaction can write a key and delete it again, so the state of a revision may lack a proclaimed value.
+    let changes = state.changes_of(line.key.as_bytes()).iter();
+    let mut changes = changes.filter_map(|&at| state.changes().get(at));
+    let is_real = changes.any(|change| {
+        let kv = &change.kv;
+        change.kind == KvEventKind::Put
+            && (kv.create_revision, kv.mod_revision, &kv.value)
+                == (line.create_revision, line.mod_revision, &line.value)
     });
     if !is_real {
         let text = format!(
@@ -64,12 +68,11 @@ fn check_leader(line: &LeaderLine, committed: &Committed<'_>, findings: &mut Fin
     }
     // The candidate with the oldest key leads until its key is deleted. So a candidate that ever led was also the
     // leader just before its key was deleted.
-    let changes = state.changes_of(line.key.as_bytes()).iter();
-    let mut ends = changes.filter_map(|&at| state.changes().get(at)).filter(|change| {
-        change.kind == KvEventKind::Delete && change.kv.mod_revision > line.mod_revision
-    });
-    let last = ends.next().map_or(state.revision(), |change| change.kv.mod_revision - 1);
-    if state.lock_owner_at(&line.election, last).as_ref() != Some(&line.key) {
+    let end = changes.find(|change| change.kind == KvEventKind::Delete);
+    let last = end.map_or(state.revision(), |change| change.kv.mod_revision - 1);
+    // A key that one transaction creates and deletes leads if nobody else does.
+    let leader = (line.create_revision <= last).then_some(&line.key);
+    if state.lock_owner_at(&line.election, last).as_ref() != leader {
         let text = format!(
             "stream {} of member {} told of {}, which never led {} up to revision {last}",
             line.stream, line.member, line.key, line.election

@@ -2,8 +2,9 @@
 
 use jepsen_like::checker::{Options, check};
 use jepsen_like::history::{
-    Applied, Blob, Event, Header, History, LeaderLine, LeaseId, LockRequest, LockResponse, Micros,
-    OpId, Request, Response, WatchId, lock_key,
+    Applied, Blob, DeleteRangeRequest, Event, Header, History, LeaderLine, LeaseId, LockRequest,
+    LockResponse, Micros, OpId, PutRequest, Request, RequestOp, Response, TxnRequest, WatchId,
+    lock_key,
 };
 
 /// A history of candidates that campaign and resign, and of clients that observe them. Each step takes 100
@@ -116,6 +117,23 @@ fn a_value_that_nobody_proclaimed_is_noticed() {
     let (mut tale, [first, ..]) = example();
     tale.told(1, 0x1, first, "mine");
     assert_eq!(tale.guarantees(), ["UNREAL"]);
+}
+
+#[test]
+fn a_key_that_one_transaction_creates_and_deletes_leads_only_if_nobody_else_does() {
+    for (has_leader, expected) in [(false, &[][..]), (true, &["NEVER_LED"])] {
+        let (mut tale, key) = (Tale::new(), lock_key(&name(), 0x2));
+        if has_leader {
+            tale.enters(0x1, true);
+        }
+        let put = RequestOp::Put(PutRequest { key: key.clone(), ..Default::default() });
+        let delete = RequestOp::DeleteRange(DeleteRangeRequest { key, ..Default::default() });
+        let txn = |success| TxnRequest { success, ..Default::default() };
+        let nested = [put, delete].map(|op| RequestOp::Txn(txn(vec![op])));
+        tale.done(Request::Txn(txn(nested.into())), |_| None);
+        tale.told(1, 0x2, tale.revision, "");
+        assert_eq!(tale.guarantees(), expected);
+    }
 }
 
 #[test]
