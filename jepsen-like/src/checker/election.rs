@@ -70,9 +70,7 @@ fn check_leader(line: &LeaderLine, committed: &Committed<'_>, findings: &mut Fin
     // leader just before its key was deleted.
     let end = changes.find(|change| change.kind == KvEventKind::Delete);
     let last = end.map_or(state.revision(), |change| change.kv.mod_revision - 1);
-    // A key that one transaction creates and deletes leads if nobody else does.
-    let leader = (line.create_revision <= last).then_some(&line.key);
-    if state.lock_owner_at(&line.election, last).as_ref() != leader {
+    if state.lock_owner_at(&line.election, last).as_ref() != Some(&line.key) {
         let text = format!(
             "stream {} of member {} told of {}, which never led {} up to revision {last}",
             line.stream, line.member, line.key, line.election

@@ -120,18 +120,18 @@ fn a_value_that_nobody_proclaimed_is_noticed() {
 }
 
 #[test]
-fn a_key_that_one_transaction_creates_and_deletes_leads_only_if_nobody_else_does() {
-    for (has_leader, expected) in [(false, &[][..]), (true, &["NEVER_LED"])] {
-        let (mut tale, key) = (Tale::new(), lock_key(&name(), 0x2));
-        if has_leader {
-            tale.enters(0x1, true);
-        }
+fn only_a_leader_proclaims_a_value_that_its_transaction_deletes() {
+    for (leads, expected) in [(true, &[][..]), (false, &["NEVER_LED"])] {
+        let (mut tale, key) = (Tale::new(), lock_key(&name(), 0x1));
+        let created = if leads { tale.enters(0x1, true) } else { tale.revision + 1 };
         let put = RequestOp::Put(PutRequest { key: key.clone(), ..Default::default() });
         let delete = RequestOp::DeleteRange(DeleteRangeRequest { key, ..Default::default() });
         let txn = |success| TxnRequest { success, ..Default::default() };
         let nested = [put, delete].map(|op| RequestOp::Txn(txn(vec![op])));
         tale.done(Request::Txn(txn(nested.into())), |_| None);
-        tale.told(1, 0x2, tale.revision, "");
+        tale.told(1, 0x1, tale.revision, "");
+        let Some(Event::Leader(line)) = tale.history.events.last_mut() else { unreachable!() };
+        line.create_revision = created;
         assert_eq!(tale.guarantees(), expected);
     }
 }

@@ -194,13 +194,15 @@ async fn leader_or_next<R: Runtime>(
     if let Some(kv) = found.kvs.into_iter().next() {
         return Ok((header, kv));
     }
-    let mut changes = client.changes(prefix.clone(), prefix_end(prefix), header.revision)?;
+    let mut changes = client.changes(prefix.clone(), prefix_end(prefix), header.revision + 1)?;
     loop {
-        let response = changes.next().await?;
-        let header = response.header.unwrap_or_default();
-        let mut puts = response.events.into_iter().filter(|event| event.r#type() == EventType::Put);
-        if let Some(kv) = puts.next().and_then(|event| event.kv) {
-            return Ok((ResponseHeader { revision: kv.mod_revision, ..header }, kv));
+        // An event alone names no leader, because its transaction may also delete the key or create other keys.
+        for written in changes.next().await?.events.into_iter().filter_map(|event| event.kv) {
+            let revision = written.mod_revision;
+            let found = client.range(RangeRequest { revision, ..first_created(prefix) }).await?;
+            if let Some(kv) = found.kvs.into_iter().next() {
+                return Ok((ResponseHeader { revision, ..found.header.unwrap_or_default() }, kv));
+            }
         }
     }
 }

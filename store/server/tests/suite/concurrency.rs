@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use detcd_api::Client;
 use detcd_api::etcdserverpb::*;
-use detcd_api::v3electionpb::{CampaignRequest, LeaderKey, ProclaimRequest};
+use detcd_api::v3electionpb::{CampaignRequest, LeaderKey, LeaderRequest, ProclaimRequest};
 use detcd_api::v3lockpb::{LockRequest, UnlockRequest};
 use tonic::{Code, Request, Status};
 
@@ -225,4 +225,21 @@ async fn g92_a_candidate_whose_key_is_created_again_goes_to_the_end_of_the_queue
     };
     let (first, _, again) = tokio::join!(win(lease), second, retry);
     assert_eq!(first, again);
+}
+
+#[tokio::test]
+async fn g92_an_observer_skips_a_key_that_one_transaction_creates_and_deletes() {
+    let world = World::new().await;
+    let client = &world.client;
+    let txn = |success| TxnRequest { success, ..Default::default() };
+    let operations = [PutRequest::new("e/0", "").into(), DeleteRangeRequest::key("e/0").into()];
+    let nested = operations.map(|operation| txn(vec![operation]).into());
+    let flicker = async || client.kv().txn(txn(nested.to_vec())).await.unwrap();
+    flicker().await;
+    let observing = client.election().observe(LeaderRequest { name: "e".into() }).await;
+    let mut leaders = observing.unwrap().into_inner();
+    flicker().await;
+    let elected = client.election().campaign(campaign("e", 0)).await.unwrap().into_inner();
+    let told = leaders.message().await.unwrap().unwrap();
+    assert_eq!(told.kv.unwrap().key, elected.leader.unwrap().key);
 }
