@@ -125,13 +125,15 @@ fn only_a_leader_proclaims_a_value_that_its_transaction_deletes() {
         let (mut tale, key) = (Tale::new(), lock_key(&name(), 0x1));
         let created = if leads { tale.enters(0x1, true) } else { tale.revision + 1 };
         let put = RequestOp::Put(PutRequest { key: key.clone(), ..Default::default() });
-        let delete = RequestOp::DeleteRange(DeleteRangeRequest { key, ..Default::default() });
-        let txn = |success| TxnRequest { success, ..Default::default() };
-        let nested = [put, delete].map(|op| RequestOp::Txn(txn(vec![op])));
-        tale.done(Request::Txn(txn(nested.into())), |_| None);
+        // The check for duplicate keys misses a range without an end.
+        let delete = DeleteRangeRequest { key, range_end: "\0".into(), prev_kv: false };
+        let success = vec![put, RequestOp::DeleteRange(delete)];
+        tale.done(Request::Txn(TxnRequest { success, ..Default::default() }), |_| None);
         tale.told(1, 0x1, tale.revision, "");
         let Some(Event::Leader(line)) = tale.history.events.last_mut() else { unreachable!() };
         line.create_revision = created;
+        // A later response shows that the transaction has run.
+        tale.enters(0x2, true);
         assert_eq!(tale.guarantees(), expected);
     }
 }

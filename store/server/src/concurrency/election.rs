@@ -82,11 +82,9 @@ async fn win<R: Runtime>(
     match waited.await {
         // As in etcd, a candidate whose key is gone succeeds. Its next `Proclaim` fails.
         Ok(own) => {
-            let rev = own.kvs.first().map_or(rev, |own| own.create_revision);
-            Ok(CampaignResponse {
-                header: entered.header,
-                leader: Some(LeaderKey { rev, ..leader }),
-            })
+            let created = own.kvs.first().map_or(rev, |own| own.create_revision);
+            let header = if created == rev { entered.header } else { own.header };
+            Ok(CampaignResponse { header, leader: Some(LeaderKey { rev: created, ..leader }) })
         }
         Err(status) => {
             client.give_up(resign(client, leader)).await;
@@ -189,19 +187,32 @@ async fn leader_or_next<R: Runtime>(
     client: &Client<R>,
     prefix: &Bytes,
 ) -> Result<(ResponseHeader, KeyValue), Status> {
-    let found = client.range(first_created(prefix)).await?;
-    let header = found.header.unwrap_or_default();
-    if let Some(kv) = found.kvs.into_iter().next() {
-        return Ok((header, kv));
-    }
-    let mut changes = client.changes(prefix.clone(), prefix_end(prefix), header.revision + 1)?;
-    loop {
-        // An event alone names no leader, because its transaction may also delete the key or create other keys.
-        for written in changes.next().await?.events.into_iter().filter_map(|event| event.kv) {
-            let revision = written.mod_revision;
-            let found = client.range(RangeRequest { revision, ..first_created(prefix) }).await?;
-            if let Some(kv) = found.kvs.into_iter().next() {
-                return Ok((ResponseHeader { revision, ..found.header.unwrap_or_default() }, kv));
+    'current: loop {
+        let found = client.range(first_created(prefix)).await?;
+        let header = found.header.unwrap_or_default();
+        if let Some(kv) = found.kvs.into_iter().next() {
+            return Ok((header, kv));
+        }
+        let mut changes =
+            client.changes(prefix.clone(), prefix_end(prefix), header.revision + 1)?;
+        loop {
+            // An event alone names no leader, because its transaction may also delete the key or create other keys.
+            for written in changes.next().await?.events.into_iter().filter_map(|event| event.kv) {
+                let revision = written.mod_revision;
+                // This member has applied the revision, so the read needs no quorum.
+                let read = RangeRequest { revision, serializable: true, ..first_created(prefix) };
+                let found = match client.range(read).await {
+                    Err(status) if Error::from_status(&status) == Some(Error::Compacted) => {
+                        continue 'current;
+                    }
+                    found => found?,
+                };
+                if let Some(kv) = found.kvs.into_iter().next() {
+                    return Ok((
+                        ResponseHeader { revision, ..found.header.unwrap_or_default() },
+                        kv,
+                    ));
+                }
             }
         }
     }

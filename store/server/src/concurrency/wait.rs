@@ -51,6 +51,7 @@ impl<R: Runtime> Client<R> {
     }
 
     /// Waits until `key` is the oldest with `prefix`, and reads it. The result is empty if the key is gone by then.
+    /// Fails if the caller disconnects.
     pub(super) async fn wait_for_turn(
         &self,
         prefix: &Bytes,
@@ -58,32 +59,26 @@ impl<R: Runtime> Client<R> {
         mut created: i64,
         gone: &Stop,
     ) -> Result<RangeResponse, Status> {
-        loop {
-            self.wait_for_predecessors(prefix, created - 1, gone).await?;
-            let own = self.range(RangeRequest::key(key.clone())).await?;
-            match own.kvs.first() {
-                // Other calls have deleted the key and created it again, so it has more predecessors.
-                Some(kv) if kv.create_revision != created => created = kv.create_revision,
-                _ => return Ok(own),
+        let waiting = async {
+            loop {
+                self.wait_for_predecessors(prefix, created - 1).await?;
+                let own = self.range(RangeRequest::key(key.clone())).await?;
+                match own.kvs.first() {
+                    // Other calls have deleted the key and created it again, so it has more predecessors.
+                    Some(kv) if kv.create_revision != created => created = kv.create_revision,
+                    _ => return Ok(own),
+                }
             }
-        }
-    }
-
-    /// Waits until all keys with `prefix` that were created at or before `newest` are deleted. Fails if the caller
-    /// disconnects. Watches only the newest of these keys, so each deletion wakes only one waiter.
-    async fn wait_for_predecessors(
-        &self,
-        prefix: &Bytes,
-        newest: i64,
-        gone: &Stop,
-    ) -> Result<(), Status> {
-        match R::select2(gone.stopped(), self.wait_for_deletions(prefix, newest)).await {
+        };
+        match R::select2(gone.stopped(), waiting).await {
             Select2::First(()) => Err(Status::cancelled("the caller disconnected")),
             Select2::Second(waited) => waited,
         }
     }
 
-    async fn wait_for_deletions(&self, prefix: &Bytes, newest: i64) -> Result<(), Status> {
+    /// Waits until all keys with `prefix` that were created at or before `newest` are deleted. Watches only the newest
+    /// of these keys, so each deletion wakes only one waiter.
+    async fn wait_for_predecessors(&self, prefix: &Bytes, newest: i64) -> Result<(), Status> {
         loop {
             let newest_predecessor = RangeRequest {
                 sort_order: SortOrder::Descend.into(),

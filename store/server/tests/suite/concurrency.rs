@@ -223,7 +223,12 @@ async fn g92_a_candidate_whose_key_is_created_again_goes_to_the_end_of_the_queue
         };
         tokio::join!(win(lease), release).0
     };
-    let (first, _, again) = tokio::join!(win(lease), second, retry);
+    let first = async {
+        let elected = win(lease).await;
+        assert_eq!(world.counts().await.1, 1, "another candidate is still ahead");
+        elected
+    };
+    let (first, _, again) = tokio::join!(first, second, retry);
     assert_eq!(first, again);
 }
 
@@ -231,15 +236,20 @@ async fn g92_a_candidate_whose_key_is_created_again_goes_to_the_end_of_the_queue
 async fn g92_an_observer_skips_a_key_that_one_transaction_creates_and_deletes() {
     let world = World::new().await;
     let client = &world.client;
-    let txn = |success| TxnRequest { success, ..Default::default() };
-    let operations = [PutRequest::new("e/0", "").into(), DeleteRangeRequest::key("e/0").into()];
-    let nested = operations.map(|operation| txn(vec![operation]).into());
-    let flicker = async || client.kv().txn(txn(nested.to_vec())).await.unwrap();
+    // As in etcd, the check for duplicate keys misses a range without an end.
+    let delete = DeleteRangeRequest::between("e/0", "\0");
+    let success = vec![PutRequest::new("e/0", "").into(), delete.into()];
+    let txn = TxnRequest { success, ..Default::default() };
+    let flicker = async || client.kv().txn(txn.clone()).await.unwrap();
     flicker().await;
     let observing = client.election().observe(LeaderRequest { name: "e".into() }).await;
     let mut leaders = observing.unwrap().into_inner();
-    flicker().await;
+    // No response shows when the observer begins to wait, so the key comes and goes several times.
+    for _ in 0..10 {
+        flicker().await;
+    }
     let elected = client.election().campaign(campaign("e", 0)).await.unwrap().into_inner();
-    let told = leaders.message().await.unwrap().unwrap();
+    let told = tokio::time::timeout(Duration::from_secs(60), leaders.message()).await;
+    let told = told.unwrap().unwrap().unwrap();
     assert_eq!(told.kv.unwrap().key, elected.leader.unwrap().key);
 }
