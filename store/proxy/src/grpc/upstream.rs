@@ -91,7 +91,13 @@ impl<R: Runtime> Upstream<R> {
 
     /// Returns a connection for a call that can last for any time. Keep it until the call ends.
     pub(super) async fn reserve(&self, link: &Arc<Link>) -> Result<Arc<Connection>, Failure> {
-        link.lasting.reserve(self.connect_again(link, memory::WINDOW_BYTES).boxed()).await
+        let connect = self.connect_again(link, memory::WINDOW_BYTES).boxed();
+        tokio::select! {
+            biased;
+            // Otherwise each waiting call would dial the failed member in turn.
+            () = link.abandoned.stopped() => Err(Failure::Unsent(format!("{} has failed", link.url))),
+            reserved = link.lasting.reserve(connect) => reserved,
+        }
     }
 
     /// Runs `call`, failing over to the next endpoint if the link breaks. Unless `is_repeatable`, retries only after
