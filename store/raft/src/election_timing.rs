@@ -29,8 +29,8 @@ pub fn config(member: &MemberConfig) -> Config {
         election_timeout_min: min,
         election_timeout_max: max,
         enable_pre_vote: Some(true),
-        // A leader that lost entries in a power loss must not resume its term, because it would write different
-        // entries under the same log ids (Raft 5.1). openraft restores a leader by default.
+        // By default, a restarted leader begins a higher term at once, without a pre-vote. That would disturb a leader
+        // that the others have elected meanwhile.
         enable_leader_restore: Some(false),
         // A follower whose disk was rolled back receives the lost entries again. Otherwise openraft would panic.
         allow_log_reversion: Some(true),
