@@ -26,7 +26,7 @@ const LOCAL_REFUSALS: [Error; 7] = [
 ];
 /// The permission for these is checked in an earlier state than the one that answers.
 const CHECKED_EARLY: [&str; 4] = ["LeaseGrant", "LeaseKeepAlive", "LeaseTimeToLive", "Alarm"];
-/// The refusals of these methods that follow the check of the permission.
+/// A call of these methods can fail with these errors after its permission was checked.
 const LATE_REFUSALS: [Error; 2] = [Error::NoSpace, Error::LeaseExist];
 const REPORT_DELAY: Micros = 1_000_000;
 /// In seconds. A member raises a lower TTL to its minimum, which is at most this.

@@ -1,4 +1,4 @@
-//! Keeps the grants of a lease id apart from the leader's own entries about that id.
+//! Delays the grant of a lease id while the leader proposes an expiry or a checkpoint for that id.
 //!
 //! An entry names a lease only by its id, and clients may revoke a lease and grant its id again. An expiry or a
 //! checkpoint that the log puts after such a grant would hit the new lease.
@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
-/// The number of claims of each kind on each id.
+/// For each lease id, how many grants are in flight and how many holds delay further grants.
 type Counts = BTreeMap<(Kind, i64), usize>;
 
 #[derive(Debug, Default)]
@@ -23,7 +23,7 @@ enum Kind {
     Hold,
 }
 
-/// A grant in flight, or a hold. It ends when it is dropped.
+/// Counts as one grant or one hold of its ids until it is dropped.
 #[derive(Debug)]
 pub(super) struct Claim {
     grants: Arc<LeaseGrants>,

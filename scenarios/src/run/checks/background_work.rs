@@ -126,7 +126,7 @@ impl Liveness {
         self.missed("liveness: compaction", "a physical compaction is not answered".to_owned())
     }
 
-    /// The time that small chunks add to a compaction of this member.
+    /// How much longer this member's compaction may take if the plan sets `chunk-rows`.
     pub(super) fn compaction_time(&self, member: usize, plan: &Plan) -> Duration {
         let keys = self.members.cluster.look(member, 0).map_or(0, |view| view.known_keys);
         let chunks = plan.cluster.sizes.chunk_rows.map_or(0, |rows| keys / rows.max(1));

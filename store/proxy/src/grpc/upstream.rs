@@ -89,7 +89,7 @@ impl<R: Runtime> Upstream<R> {
         })
     }
 
-    /// Returns a connection for a call that can last for any time. Keep it until the call ends.
+    /// Returns a connection for a watch, a lock or a campaign. Keep it until the call ends.
     pub(super) async fn reserve(&self, link: &Arc<Link>) -> Result<Arc<Connection>, Failure> {
         let connect = self.connect_again(link, memory::WINDOW_BYTES).boxed();
         tokio::select! {
