@@ -60,7 +60,9 @@ impl<R: Runtime> Heartbeats<R> {
         request: peer::AppendRequest,
         open: impl FnOnce(ReceiverStream<peer::AppendRequest>) -> Answers,
     ) {
-        let is_over = self.stream.as_ref().is_none_or(|stream| stream.requests.is_closed());
+        // A follower ends the stream after a refusal, which must be read before the stream is replaced.
+        let is_over = (self.stream.as_ref())
+            .is_none_or(|stream| stream.requests.is_closed() && stream.unanswered.is_empty());
         if is_over {
             let (requests, receiver) = mpsc::channel(UNANSWERED_MAX);
             let answers = Mutex::new(open(ReceiverStream::new(receiver)));
@@ -230,7 +232,8 @@ mod tests {
         let (mut heartbeats, mut follower) = (Heartbeats::new(LONG), Follower::default());
         (1..=2).for_each(|term| follower.send(&mut heartbeats, term));
         follower.answer(Ok(1));
-        follower.answers = None;
+        follower = Follower::default();
+        follower.send(&mut heartbeats, 3);
         assert_eq!(next(&mut heartbeats), Some(Ok((1, false))));
     }
 

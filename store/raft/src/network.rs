@@ -304,14 +304,12 @@ impl<R: Runtime> Link<R> {
         let meter = self.peers.meters().of(self.target);
         meter.answered();
         meter.round_trips.observe(answer.round_trip.as_secs_f64());
-        // A conflict that belongs to an earlier heartbeat is dropped, because openraft would attribute it to the latest
-        // one.
-        let is_conflict = matches!(answer.response.result, Some(Conflict(_)));
-        if is_conflict {
-            if !answer.is_to_last {
-                return Ok(Ok(None));
-            }
-            covered.check(&answer.response).map_err(malformed::<R>)?;
+        // openraft attributes a conflict to the latest heartbeat. A conflict with an earlier heartbeat counts if both
+        // name the same entry: if a round trip is longer than the interval, no other conflict ever arrives.
+        if matches!(answer.response.result, Some(Conflict(_)))
+            && let Err(flaw) = covered.check(&answer.response)
+        {
+            return if answer.is_to_last { Err(malformed::<R>(flaw)) } else { Ok(Ok(None)) };
         }
         responses.read(answer.response).map_err(malformed::<R>)
     }
