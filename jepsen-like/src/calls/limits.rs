@@ -5,8 +5,9 @@ use detcd_api::etcdserverpb::AlarmType;
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use prost_reflect::{DynamicMessage, MethodDescriptor, Value};
 
-/// No client is granted a lease with this id, and none writes this key.
-const ABSENT_LEASE: i64 = 404;
+/// No client is granted a lease with this id. Clients use the numbers of their operations as ids, which are far lower.
+const ABSENT_LEASE: i64 = 404 << 40;
+/// No client writes this key.
 const ABSENT_KEY: &[u8] = b"absent";
 
 /// What the callers may do. Root always keeps its password and its role.
