@@ -68,8 +68,14 @@ impl<W: World> Channels<W> {
 
 impl<W: World, L: Log> Caller<W, L> {
     /// Sends calls until `stop` is raised. `pace` is the mean pause between two groups of calls. A group does not wait
-    /// for earlier ones, or few calls would be sent during a fault.
-    pub async fn call(self, name: String, pace: Duration, stop: StopSign) {
+    /// for earlier ones, or few calls would be sent during a fault. `is_sent` selects groups by their numbers, from 0.
+    pub async fn call(
+        self,
+        name: String,
+        pace: Duration,
+        stop: StopSign,
+        is_sent: impl Fn(u64) -> bool,
+    ) {
         let (weights, channels) = (self.weights(), Channels(Mutex::default()));
         let mut groups = FuturesUnordered::new();
         for number in (0..).take_while(|_| !stop.is_raised()) {
@@ -80,7 +86,7 @@ impl<W: World, L: Log> Caller<W, L> {
                 pending::<()>().await;
             };
             select(pin!(pause), pin!(answered)).await;
-            if groups.len() < GROUPS_MAX && !stop.is_raised() {
+            if is_sent(number) && groups.len() < GROUPS_MAX && !stop.is_raised() {
                 groups.push(self.group(&weights, &channels, dice));
             }
         }

@@ -45,7 +45,8 @@ pub(super) fn shrink(
     // The search for another run gets a third of the budget.
     let simpler = Search { is_over: &|| is_past(budget / 3), ..search };
     let first = starting_point(&simpler, &planner, &original);
-    let mut best = search.shrink(first.clone());
+    let early = Search { is_over: &|| is_past(budget * 3 / 5), ..search };
+    let mut best = search.shrink_after(&early, first.clone());
     let is_cut_short = (search.is_over)();
     let necessary = Search { is_over: &|| is_past(budget), ..search }.necessary_faults(&mut best);
     let Case { mut plan, seed, .. } = best.clone();

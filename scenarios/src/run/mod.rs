@@ -27,6 +27,7 @@ mod step_counts;
 mod steps;
 mod triggers;
 
+pub(crate) use self::actors::callers::Callers;
 pub use self::checks::judge::{Judged, doubts, judge, options as checker_options};
 pub(crate) use self::checks::properties::rule_of;
 pub use self::cluster::members::Members;

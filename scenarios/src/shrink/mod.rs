@@ -18,12 +18,14 @@ use crate::campaign;
 use crate::plan::{Action, Plan};
 use crate::script::parse;
 
-/// The reductions of each stage, with the number of seeds per candidate.
-const STAGES: [(&[&[Reduction]], u64); 5] =
+/// Reductions, with the number of seeds per candidate.
+type Stage = (&'static [&'static [Reduction]], u64);
+
+const STAGES: [Stage; 5] =
     [(&[COARSE], 1), (&[COARSE], 2), (&[FINE], 3), (&[COARSE, FINE], 6), (&[COARSE, FINE], 16)];
 /// One more stage for a case that still has more than `OPERATIONS_GOAL` operations. It comes last, because the chosen
 /// requests suit only one seed.
-const LAST_STAGE: (&[&[Reduction]], u64) = (&[&[chosen_requests], COARSE, FINE], 1);
+const LAST_STAGE: Stage = (&[&[chosen_requests], COARSE, FINE], 1);
 const OPERATIONS_GOAL: usize = 20;
 /// A simpler plan may need more operations than the plan before it, up to this number.
 const FEW_OPERATIONS: usize = 12;
@@ -74,7 +76,7 @@ impl Search<'_> {
             return None;
         }
         let is_found = AtomicBool::new(false);
-        // Actors and mistakes take much time, and their requests cannot be reduced.
+        // Further actors and mistakes take much time.
         let has_own_ending = |plan: &Plan| {
             let (own, wanted) = (&plan.cluster, &case.plan.cluster);
             own.drills.iter().any(|drill| !wanted.drills.contains(drill))
@@ -92,27 +94,37 @@ impl Search<'_> {
     }
 
     /// Returns the smallest case found.
-    pub fn shrink(&self, mut best: Case) -> Case {
+    pub fn shrink(&self, best: Case) -> Case {
+        self.shrink_after(self, best)
+    }
+
+    /// Like [`Self::shrink`], but `early` runs the stages before the last. Its time limit keeps time for that stage.
+    pub(crate) fn shrink_after(&self, early: &Search<'_>, mut best: Case) -> Case {
         let mut tried = Tried::new();
-        for (stage, (reductions, seeds)) in STAGES.into_iter().chain([LAST_STAGE]).enumerate() {
-            if stage == STAGES.len() && best.failure.operations <= OPERATIONS_GOAL {
-                break;
-            }
-            let mut before = None;
-            while before.as_ref() != Some(&best) && !(self.is_over)() {
-                before = Some(best.clone());
-                for reduction in reductions.concat() {
-                    // The number of candidates to skip, because they did not reproduce the failure. The next pass of
-                    // the outer loop tries them again.
-                    let mut failed = 0;
-                    while let Some(next) = self.first(&best, reduction, failed, seeds, &mut tried) {
-                        (failed, best) = next;
-                        (self.found)(&best);
-                    }
+        STAGES.into_iter().for_each(|stage| early.run_stage(stage, &mut best, &mut tried));
+        if best.failure.operations > OPERATIONS_GOAL {
+            self.run_stage(LAST_STAGE, &mut best, &mut tried);
+        }
+        if (early.is_over)() {
+            STAGES.into_iter().for_each(|stage| self.run_stage(stage, &mut best, &mut tried));
+        }
+        best
+    }
+
+    fn run_stage(&self, (reductions, seeds): Stage, best: &mut Case, tried: &mut Tried) {
+        let mut before = None;
+        while before.as_ref() != Some(&*best) && !(self.is_over)() {
+            before = Some(best.clone());
+            for reduction in reductions.concat() {
+                // The number of candidates to skip, because they did not reproduce the failure. The next pass of the
+                // outer loop tries them again.
+                let mut failed = 0;
+                while let Some(next) = self.first(best, reduction, failed, seeds, tried) {
+                    (failed, *best) = next;
+                    (self.found)(best);
                 }
             }
         }
-        best
     }
 
     /// Repeats the run without each fault, and removes the faults that the failure does not need. Returns the indexes

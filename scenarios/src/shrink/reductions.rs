@@ -7,6 +7,8 @@ use std::time::Duration;
 use super::Case;
 use super::renumber::renumber;
 use crate::plan::{Action, ClusterPlan, Plan, RequestNumber, Workload};
+use crate::run::Callers;
+use crate::script::parse;
 
 pub(super) type Reduction = fn(&Case) -> Vec<Plan>;
 
@@ -29,7 +31,7 @@ const TICK: Duration = Duration::from_millis(100);
 /// How long a run continues after the time of the finding, because a changed plan may delay the finding.
 const FINDING_MARGIN: Duration = Duration::from_millis(500);
 /// Among more requests, a search for the necessary ones would not end in time.
-const CHOICES_MAX: usize = 500;
+const CHOICES_MAX: usize = 1_000;
 /// The numbers of clients of each kind. Ordinary clients come last.
 const CLIENTS: [fn(&mut Plan) -> &mut usize; 6] = [
     |plan| &mut plan.workload.holders,
@@ -75,7 +77,9 @@ fn end_earlier(Case { plan, .. }: &Case) -> Vec<Plan> {
 fn paced(plan: &Plan, requests: u32) -> Option<Plan> {
     let Workload { clients, holders, lockers, electors, .. } = plan.workload;
     let senders = u32::try_from(clients + holders + lockers + electors).ok()?;
-    let pace = round_down(plan.duration * senders / requests, Duration::from_millis(1));
+    let of_callers = Callers::pace_for(plan, requests);
+    let pace = (plan.duration * senders / requests).max(of_callers.unwrap_or_default());
+    let pace = round_down(pace, Duration::from_millis(1));
     (pace >= plan.workload.pace * 2).then(|| changed(plan, |plan| plan.workload.pace = pace))
 }
 
@@ -86,11 +90,12 @@ fn lighter_load(Case { plan, .. }: &Case) -> Vec<Plan> {
 
 fn fewer_requests(Case { plan, .. }: &Case) -> Vec<Plan> {
     let half = changed(plan, |plan| plan.workload.pace *= 2);
+    let slowest = plan.duration.max(Callers::pace_for(plan, 2).unwrap_or_default());
     let plans = [10, 40].into_iter().filter_map(|requests| paced(plan, requests)).chain([half]);
-    plans.filter(|plan| plan.workload.pace <= plan.duration).collect()
+    plans.filter(|plan| plan.workload.pace <= slowest).collect()
 }
 
-/// Omits single requests of the ordinary clients. The other requests keep their random choices.
+/// Omits single requests of the ordinary clients and the callers. The other requests keep their random choices.
 pub(super) fn chosen_requests(Case { plan, .. }: &Case) -> Vec<Plan> {
     let mut requests: Vec<RequestNumber> = plan.cluster.only_requests.iter().copied().collect();
     if requests.is_empty() {
@@ -98,6 +103,7 @@ pub(super) fn chosen_requests(Case { plan, .. }: &Case) -> Vec<Plan> {
         let count = (plan.duration * 2).as_micros() / plan.workload.pace.as_micros() + 2;
         let of_round = |count| (1..=plan.workload.clients).map(move |client| (client, count));
         requests.extend((1..).take(count as usize).flat_map(of_round).take(CHOICES_MAX + 1));
+        requests.extend(Callers::requests(plan));
     }
     if requests.len() > CHOICES_MAX {
         return Vec::new();
@@ -165,29 +171,27 @@ fn plainer_cluster(Case { plan, .. }: &Case) -> Vec<Plan> {
             plan.steps.iter_mut().for_each(|step| renumber(&mut step.action, members));
         })
     });
-    let changes: [fn(&mut ClusterPlan); 16] = [
-        |cluster| {
-            let ClusterPlan { members, quick_end, .. } = *cluster;
-            let only_requests = std::mem::take(&mut cluster.only_requests);
-            *cluster = ClusterPlan { members, quick_end, only_requests, ..ClusterPlan::default() };
-        },
-        |cluster| cluster.auto_compaction = Duration::ZERO,
-        |cluster| cluster.corruption_checks = Duration::ZERO,
-        |cluster| cluster.overwrites = 0,
-        |cluster| (cluster.mistake, cluster.drills) = (None, Vec::new()),
-        |cluster| _ = cluster.drills.pop(),
-        |cluster| _ = cluster.drills.drain(..cluster.drills.len().min(1)),
-        |cluster| cluster.speeds = Default::default(),
-        |cluster| cluster.sizes = Default::default(),
-        |cluster| cluster.clock_offsets = Duration::ZERO,
-        |cluster| (cluster.tls, cluster.discovery) = (false, false),
-        |cluster| cluster.proxy = None,
-        |cluster| (cluster.json, cluster.deadline) = (false, Duration::ZERO),
-        |cluster| cluster.audit = false,
-        |cluster| cluster.backups = false,
-        |cluster| cluster.late_founder = false,
-    ];
-    smaller.chain(changes.map(|change| changed(plan, |plan| change(&mut plan.cluster)))).collect()
+    let ClusterPlan { members, quick_end, ref only_requests, .. } = plan.cluster;
+    let kept = |cluster: ClusterPlan| {
+        let cluster =
+            ClusterPlan { members, quick_end, only_requests: only_requests.clone(), ..cluster };
+        Plan { cluster, ..plan.clone() }
+    };
+    // A script has one setting per line, so a new setting needs no reduction of its own.
+    let script = Plan { steps: Vec::new(), ..plan.clone() }.to_string();
+    let lines: Vec<&str> = script.lines().collect();
+    let without_line = (0..lines.len()).filter_map(|place| {
+        let rest = [&lines[..place], &lines[place + 1..]].concat();
+        Some(parse(&plan.name, &rest.join("\n")).ok()?.cluster)
+    });
+    let without_actor = (0..plan.cluster.drills.len()).map(|place| {
+        let mut cluster = plan.cluster.clone();
+        cluster.drills.remove(place);
+        cluster
+    });
+    let only_actors = ClusterPlan { drills: plan.cluster.drills.clone(), ..ClusterPlan::default() };
+    let plainest = [ClusterPlan::default(), only_actors].into_iter();
+    smaller.chain(plainest.chain(without_actor).chain(without_line).map(kept)).collect()
 }
 
 fn plainer_requests(Case { plan, .. }: &Case) -> Vec<Plan> {

@@ -164,6 +164,36 @@ fn a_large_case_keeps_only_its_necessary_requests() {
 }
 
 #[test]
+fn only_the_necessary_settings_and_actors_remain() {
+    let settings = "snapshot-count 7\nself-repair yes\ntls yes\nfsync 9ms\nround-trip 20ms\n\
+                    actors monitor callers export settings undo";
+    let plan = |settings: &str| parse("test", &format!("# A test.\n{settings}")).unwrap();
+    let least = plan("members 1\nfsync 9ms\nactors monitor export undo").cluster;
+    let reproduce = |plan: &Plan, _: u64| {
+        let has_actors = least.actors().all(|actor| plan.cluster.has(actor));
+        (has_actors && plan.to_string().contains("fsync 9ms")).then_some(FAILURE)
+    };
+    let search = Search { jobs: 1, reproduce: &reproduce, is_over: &|| false, found: &|_| () };
+    assert_eq!(search.shrink(Case { plan: plan(settings), ..original() }).plan.cluster, least);
+}
+
+#[test]
+fn the_callers_send_only_the_chosen_groups_of_calls() {
+    let script =
+        "# A test.\nmembers 1\nclients 0\nwatchers 0\nduration 2s\nquick-end yes\nactors callers";
+    let plan = parse("test", script).unwrap();
+    let run = |only: &[_]| {
+        let mut plan = plan.clone();
+        plan.cluster.only_requests.extend(only);
+        let (run, failure) = campaign::probe(&plan, 0);
+        (failure.operations, run.digest)
+    };
+    let all = Vec::from_iter(crate::run::Callers::requests(&plan));
+    assert_eq!(run(&all), run(&[]));
+    assert!(5 * run(&all[..20]).0 < run(&all).0);
+}
+
+#[test]
 fn a_run_sends_only_the_chosen_requests() {
     let script =
         "# A test.\nmembers 1\nclients 2\nwatchers 0\npace 10ms\nduration 1s\nquick-end yes";

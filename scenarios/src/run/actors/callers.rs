@@ -8,7 +8,7 @@ use jepsen_like::history::Micros;
 use jepsen_like::workload::World;
 use sim::cluster::{CERTIFICATE_USER, Record};
 
-use crate::plan::{Actor, ClusterPlan, Plan};
+use crate::plan::{Actor, ClusterPlan, Plan, RequestNumber};
 use crate::run::checks::findings::{DETAILS, Findings};
 use crate::run::checks::judge::micros;
 use crate::run::cluster::config::token_ttl;
@@ -26,6 +26,11 @@ const USUAL_PACE_MAX: Duration = Duration::from_millis(250);
 const LATENCY_MAX: Duration = Duration::from_millis(90);
 /// After the first election, members publish their names and agree on a version.
 const WARM_UP: Duration = Duration::from_millis(200);
+const WATCHERS_MAX: u64 = 3;
+/// In `only-requests`, this client stands for all callers. Its requests are their groups of calls.
+const CALLERS: usize = 100;
+/// In `only-requests`, each request of this client is a caller that watches.
+const WATCHERS: usize = 101;
 
 #[derive(Clone)]
 pub(crate) struct Callers {
@@ -63,20 +68,34 @@ impl Callers {
             limits,
             certificate: cluster.certifies_clients().then_some(CERTIFICATE_USER),
         };
-        let (groups, least) =
-            if cluster.members == 1 { (GROUPS_OF_ONE_MEMBER, 2) } else { (GROUPS, 1) };
-        let count = least + dice.below(3) as u32;
-        let slowdown = plan.workload.pace.div_duration_f64(USUAL_PACE_MAX).max(1.0);
-        let pace = (plan.duration * count / groups).mul_f64(slowdown);
+        let count = if cluster.members == 1 { 2 } else { 1 } + dice.below(3);
+        let pace = (plan.duration * count as u32 / groups(cluster)).mul_f64(slowdown(plan));
+        let only = cluster.only_requests.clone();
+        let is_sent = move |request| only.is_empty() || only.contains(&request);
         for number in 0..count {
-            let calling = caller.clone().call(format!("caller {number}"), pace, tasks.stop.clone());
-            tasks.start(&machine, calling);
+            let (name, is_sent) = (format!("caller {number}"), is_sent.clone());
+            let is_sent = move |group| is_sent((CALLERS, group * count + number + 1));
+            tasks.start(&machine, caller.clone().call(name, pace, tasks.stop.clone(), is_sent));
         }
-        for number in 0..dice.below(4) {
+        for number in (0..dice.below(WATCHERS_MAX + 1)).filter(|it| is_sent((WATCHERS, it + 1))) {
             let (name, pace) = (format!("watching caller {number}"), plan.duration / 80);
             tasks.start(&machine, caller.clone().watch(name, pace, tasks.stop.clone()));
         }
         Self { caller, began: machine.elapsed() }
+    }
+
+    /// The requests that the callers of a plan may send, the earliest first.
+    pub(crate) fn requests(plan: &Plan) -> impl Iterator<Item = RequestNumber> {
+        // The pauses are random, so the callers may send more groups than the pace suggests.
+        let last = (f64::from(groups(&plan.cluster)) * 1.2 / slowdown(plan)) as u64 + 8;
+        let watchers = (1..=WATCHERS_MAX).map(|number| (WATCHERS, number));
+        watchers.chain((1..=last).map(|number| (CALLERS, number))).filter(|_| plan.has_callers())
+    }
+
+    /// The pace of a plan whose callers send about this many groups of calls.
+    pub(crate) fn pace_for(plan: &Plan, wanted: u32) -> Option<Duration> {
+        let usual = groups(&plan.cluster);
+        (plan.has_callers() && wanted < usual).then(|| USUAL_PACE_MAX * usual / wanted)
     }
 
     /// Reads everything back from each member.
@@ -125,6 +144,14 @@ impl Callers {
         let is_quick = is_fast(cluster) && !self.caller.limits.may_write_in_bulk;
         if is_quick && !has_fault && !has_election { end } else { Duration::ZERO }
     }
+}
+
+fn groups(cluster: &ClusterPlan) -> u32 {
+    if cluster.members == 1 { GROUPS_OF_ONE_MEMBER } else { GROUPS }
+}
+
+fn slowdown(plan: &Plan) -> f64 {
+    plan.workload.pace.div_duration_f64(USUAL_PACE_MAX).max(1.0)
 }
 
 fn is_fast(cluster: &ClusterPlan) -> bool {
