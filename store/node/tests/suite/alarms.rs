@@ -1,35 +1,47 @@
-//! Who clears a NOSPACE alarm.
+//! Who raises and clears the NOSPACE alarm (G71, G72).
 
-use std::time::Duration;
-
+use detcd_api::Error;
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::{AlarmRequest, AlarmType, PutRequest};
-use openraft_rt::AsyncRuntime;
-use sim::{ClusterConfig, SimRuntime, run_client};
 
-const SECOND: Duration = Duration::from_secs(1);
+use crate::operator::*;
+
+#[test]
+fn the_smallest_quota_stops_writes_through_any_member() {
+    for (seed, (small, asked)) in (0..).zip([(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)]) {
+        operate(seed, defaults(3, |_| {}), async move |op| {
+            op.ready().await;
+            assert_eq!(op.reload(small, |it| it.quota_backend_bytes = 65_536).await, Some(Ok(())));
+            let api = op.api(asked).await;
+            for (bytes, due) in [(50_000, None), (20_000, None), (1, Some(Error::NoSpace))] {
+                let put = api.kv().put(PutRequest::new("k", vec![0; bytes])).await;
+                assert_eq!(put.err().map(known), due);
+                wait(1_000).await;
+            }
+            let listed = api.maintenance().alarm(AlarmRequest::default()).await.unwrap();
+            let owners = listed.get_ref().alarms.iter().map(|it| op.member(it.member_id));
+            assert_eq!(Vec::from_iter(owners), [Some(small)]);
+        });
+    }
+}
 
 #[test]
 fn an_alarm_that_a_client_has_raised_survives_restarts_until_it_is_disarmed() {
-    run_client(1, ClusterConfig::with_members(1), async |cluster, host| {
-        let connect = async || {
-            SimRuntime::sleep(20 * SECOND).await;
-            host.api(1, SECOND).await.expect("the member listens")
-        };
-        let member_id = cluster.id(1).expect("a founder has an id");
-        for (action, is_writable) in
-            [(AlarmAction::Activate, false), (AlarmAction::Deactivate, true)]
-        {
-            let request =
-                AlarmRequest { action: action.into(), member_id, alarm: AlarmType::Nospace.into() };
-            connect().await.maintenance().alarm(request).await.expect("the member serves");
-            for _ in 0..2 {
-                SimRuntime::sleep(20 * SECOND).await;
-                cluster.power_loss(1);
-                cluster.restart(1);
-                let put = connect().await.kv().put(PutRequest::new("k", "")).await;
-                assert_eq!(put.is_ok(), is_writable, "{put:?}");
+    for members in [1, 3] {
+        operate(1, defaults(members, |_| {}), async move |op| {
+            op.ready().await;
+            for action in [AlarmAction::Activate, AlarmAction::Deactivate] {
+                let (member_id, alarm) = (op.id(1), AlarmType::Nospace.into());
+                let request = AlarmRequest { action: action.into(), member_id, alarm };
+                op.api(members).await.maintenance().alarm(request).await.unwrap();
+                for _ in 0..3 {
+                    wait(20_000).await;
+                    assert_eq!(op.writes(1, "k").await, action == AlarmAction::Deactivate);
+                    op.power_loss(1);
+                    op.restart(1);
+                }
+                op.await_service(1).await;
             }
-        }
-    });
+        });
+    }
 }

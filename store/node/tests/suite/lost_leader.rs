@@ -1,51 +1,64 @@
 //! Tests calls at a follower whose leader fails.
 
-#![expect(clippy::unwrap_used, reason = "a failed test panics")]
-
-use std::time::Duration;
-
-use detcd_api::Client;
-use detcd_api::etcdserverpb::{
-    LeaseGrantRequest, MemberAddRequest, MemberListRequest, RangeRequest,
-};
+use detcd_api::Error;
+use detcd_api::etcdserverpb::*;
 use detcd_api::v3lockpb::LockRequest;
-use detcd_node::grpc::Channel;
-use futures_util::future::join;
-use openraft_rt::AsyncRuntime;
-use sim::{Cluster, ClusterConfig, SimRuntime as R, World, run};
+use futures_util::future::{join, join_all};
 
-const SECOND: Duration = Duration::from_secs(1);
+use crate::operator::*;
 
-fn at_follower<F: Future<Output: Send> + Send + 'static>(
-    seed: u64,
-    test: impl FnOnce(Cluster, Client<Channel>) -> F + Send + 'static,
-) -> F::Output {
-    run(seed, move || async move {
-        let cluster = Cluster::boot(&World::default(), &ClusterConfig::with_members(3));
-        R::sleep(10 * SECOND).await;
-        let (host, follower) = (cluster.client("client", 1), cluster.leader().unwrap() % 3 + 1);
-        let own = host.clone();
-        let test = async move { test(cluster, own.api(follower, SECOND).await.unwrap()).await };
-        host.host().spawn(test).await.unwrap()
-    })
+#[test]
+fn a_forwarded_write_succeeds_exactly_if_it_outlives_its_leader() {
+    for seed in 0..24 {
+        operate(seed, defaults(3, |_| {}), async move |op| {
+            op.ready().await;
+            let (api, end) = (op.api(2).await, op.now_ms() + 2 * (50 + seed));
+            let write_until_end = async |writer| {
+                let mut answers = Vec::new();
+                while op.now_ms() < end {
+                    let key = format!("{writer}/{}", answers.len());
+                    // Large commands do not share the stream to the leader.
+                    let value = vec![0; if writer == 0 { 40_000 } else { 1 }];
+                    answers.push((key.clone(), api.kv().put(PutRequest::new(key, value)).await));
+                }
+                answers
+            };
+            let fault = async {
+                wait(50 + seed).await;
+                match seed % 3 {
+                    0 => op.kill(1),
+                    1 => op.isolate(1),
+                    _ => op.reset_connections(1, 2),
+                }
+            };
+            let (answers, ()) = join(join_all((0..6).map(write_until_end)), fault).await;
+            for (key, answer) in answers.into_iter().flatten() {
+                let read = api.kv().range(RangeRequest::key(key)).await.unwrap().into_inner();
+                let stored = read.kvs.first().map(|it| (it.mod_revision, it.version));
+                let answer = answer.map(|it| (it.into_inner().header.unwrap().revision, 1));
+                assert_eq!(stored.as_ref(), answer.as_ref().ok(), "seed {seed}: {answer:?}");
+                if let Err(status) = answer {
+                    assert!(status.message().starts_with(Error::Timeout.message()), "{status:?}");
+                }
+            }
+        });
+    }
 }
 
 #[test]
 fn a_membership_change_succeeds_exactly_if_it_takes_effect() {
     let added = Vec::from_iter((0..60).map(|seed| {
-        at_follower(seed, move |cluster, client| async move {
-            let learner = MemberAddRequest {
-                peer_ur_ls: vec!["http://10.9.9.9:2380".into()],
-                is_learner: true,
-            };
+        operate(seed, defaults(3, |it| it.strict_reconfig_check = false), async move |op| {
+            op.ready().await;
+            let mut cluster = op.api(2).await.cluster();
+            let learner = MemberAddRequest { peer_ur_ls: vec![absent_url(1)], is_learner: true };
             let failure = async {
-                R::sleep(Duration::from_millis(seed / 2)).await;
-                cluster.kill(cluster.leader().unwrap());
+                wait(seed / 2).await;
+                op.kill(1);
             };
-            let (answer, ()) = join(client.cluster().member_add(learner), failure).await;
-            R::sleep(5 * SECOND).await;
-            let listed =
-                client.cluster().member_list(MemberListRequest { linearizable: true }).await;
+            let (answer, ()) = join(cluster.member_add(learner), failure).await;
+            wait(5_000).await;
+            let listed = cluster.member_list(MemberListRequest { linearizable: true }).await;
             assert_eq!(answer.is_ok(), listed.unwrap().get_ref().members.len() == 4, "seed {seed}");
             answer.is_ok()
         })
@@ -55,15 +68,17 @@ fn a_membership_change_succeeds_exactly_if_it_takes_effect() {
 
 #[test]
 fn a_lock_that_is_cancelled_without_a_leader_is_never_taken() {
-    at_follower(1, |cluster, client| async move {
-        client.lease().lease_grant(LeaseGrantRequest { ttl: 600, id: 1 }).await.unwrap();
-        cluster.partition(&[vec![1], vec![2], vec![3]]);
-        R::sleep(5 * SECOND).await;
+    operate(1, defaults(3, |_| {}), async |op| {
+        op.ready().await;
+        let api = op.api(2).await;
+        api.lease().lease_grant(LeaseGrantRequest { ttl: 600, id: 1 }).await.unwrap();
+        op.partition(&[vec![1], vec![2], vec![3]]);
+        wait(5_000).await;
         let request = LockRequest { name: "lock".into(), lease: 1 };
-        R::timeout(SECOND / 5, client.lock().lock(request)).await.unwrap_err();
-        R::sleep(SECOND / 5).await;
-        cluster.heal_all();
-        R::sleep(10 * SECOND).await;
-        assert_eq!(client.kv().range(RangeRequest::all()).await.unwrap().get_ref().count, 0);
+        assert!(timeout(200, api.lock().lock(request)).await.is_none());
+        wait(200).await;
+        op.heal_all();
+        wait(10_000).await;
+        assert_eq!(op.keys(2).await, []);
     });
 }

@@ -1,72 +1,54 @@
 //! Seeded mixes of clients together need many times the memory budget. All of them are served within it.
 
-#![expect(clippy::unwrap_used, reason = "a failed test panics")]
-
-use std::time::Duration;
+use std::pin::pin;
 
 use bytes::Bytes;
-use detcd_api::Client;
 use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::*;
 use detcd_api::mvccpb::KeyValue;
 use detcd_api::v3electionpb::{CampaignRequest, LeaderRequest, LeaderResponse, ProclaimRequest};
-use detcd_node::grpc::Channel;
-use detcd_runtime::Runtime;
-use futures_util::future::join_all;
+use futures_util::future::{join_all, select};
 use futures_util::{StreamExt, stream};
-use openraft_rt::AsyncRuntime;
+use sim::World;
 use sim::network::NetworkOptions;
 use sim::trace::Trace;
-use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, World, run};
 use tonic::Code;
 
-type R = SimRuntime;
+use crate::operator::*;
 
-const SECOND: Duration = Duration::from_secs(1);
 const BUDGET_BYTES: usize = 4 << 20;
 
-pub(crate) fn pick<T: Copy>(choices: &[T]) -> T {
-    choices[R::random_u64() as usize % choices.len()]
-}
-
-pub(crate) async fn connect(host: &ClientHost) -> Client<Channel> {
-    host.api(1, SECOND).await.unwrap()
-}
-
-fn with_small_budget<F: Future<Output = ()> + Send + 'static>(
-    seed: u64,
-    test: fn(Cluster, ClientHost) -> F,
-) {
+fn with_small_budget(seed: u64, test: impl AsyncFnOnce(&Operator) + Send + 'static) {
     with_memory(seed, None, test);
 }
 
 /// With a `limit`, the member chooses its own sizes.
-pub(crate) fn with_memory<F: Future<Output = ()> + Send + 'static>(
+pub(crate) fn with_memory(
     seed: u64,
     limit: Option<u64>,
-    test: fn(Cluster, ClientHost) -> F,
+    test: impl AsyncFnOnce(&Operator) + Send + 'static,
 ) {
-    run(seed, move || async move {
-        // The simulator counts the bytes in a socket as the sender's memory.
+    // The simulator counts the bytes in a socket as the sender's memory.
+    let world = |_: &_| {
         let network = NetworkOptions { window_bytes: 32 << 10, ..NetworkOptions::default() };
         let world = World::new(Trace::default(), network);
-        let mut config = ClusterConfig::with_members(1);
         world.measure_memory();
+        world
+    };
+    let config = defaults(1, |it| {
         if limit.is_none() {
-            config.member.memory_budget_bytes = BUDGET_BYTES;
-            let sizes = &mut config.member.sizes;
-            (sizes.row_cache_bytes, sizes.log_cache_bytes, sizes.chunk_bytes) = (0, 0, 64 << 10);
+            (it.memory_budget_bytes, it.sizes.chunk_bytes) = (BUDGET_BYTES, 64 << 10);
+            (it.sizes.row_cache_bytes, it.sizes.log_cache_bytes) = (0, 0);
         }
-        let cluster = Cluster::boot(&world, &config);
-        limit.inspect(|limit| cluster.host(1).limit_memory(*limit));
-        let host = cluster.client("client", 1);
-        R::sleep(5 * SECOND).await;
-        let task = host.host().spawn(test(cluster.clone(), host.clone()));
-        R::timeout(600 * SECOND, task).await.expect("no client waits for ever").unwrap();
-        world.network().reset_connections(host.host().id(), cluster.host(1).id());
-        R::sleep(SECOND).await;
-        assert_eq!(cluster.held(1), []);
+    });
+    operate_in(world, seed, config, async move |op| {
+        limit.inspect(|limit| op.host(1).limit_memory(*limit));
+        wait(5_000).await;
+        test(op).await;
+        op.world().network().reset_connections(op.client.host().id(), op.host(1).id());
+        wait(1_000).await;
+        assert_eq!(op.held(1), []);
     });
 }
 
@@ -78,7 +60,7 @@ struct Data {
 
 impl Data {
     /// Writes up to twice the budget at once.
-    async fn write(client: &Client<Channel>, prefix: &str, total_bytes: usize) -> Self {
+    async fn write(client: &Api, prefix: &str, total_bytes: usize) -> Self {
         let bytes = pick(&[9_000, 70_000, 250_000]);
         let pair =
             |at| (format!("{prefix}/{at:05}").into(), format!("{at:05}").repeat(bytes / 5).into());
@@ -95,7 +77,7 @@ impl Data {
         assert!(Vec::from_iter(kvs.into_iter().map(|kv| (kv.key, kv.value))) == self.pairs);
     }
 
-    async fn read(&self, client: &Client<Channel>) {
+    async fn read(&self, client: &Api) {
         let sort_target = pick(&[SortTarget::Key, SortTarget::Value]).into();
         let range = RangeRequest { sort_target, ..self.range.clone() };
         let operations = pick(&[0, 1, 2]);
@@ -115,7 +97,7 @@ impl Data {
         }
     }
 
-    async fn watch_deletion(&self, client: &Client<Channel>, start_revision: i64) {
+    async fn watch_deletion(&self, client: &Api, start_revision: i64) {
         let RangeRequest { key, range_end, .. } = self.range.clone();
         let fragment = pick(&[false, true]);
         let create = WatchCreateRequest {
@@ -139,16 +121,16 @@ impl Data {
     }
 }
 
-async fn mix(cluster: Cluster, host: ClientHost) {
-    let clients = join_all((0..pick(&[1, 3, 12])).map(|_| connect(&host))).await;
+async fn mix(op: &Operator) {
+    let clients = join_all((0..pick(&[1, 3, 12])).map(|_| op.api(1))).await;
     let kept = Data::write(&clients[0], "kept", BUDGET_BYTES * pick(&[1, 3, 5]) / 8).await;
     let deleted = Data::write(&clients[0], "deleted", 2 * BUDGET_BYTES).await;
     let next_revision = (kept.pairs.len() + deleted.pairs.len() + 2) as i64;
-    R::sleep(SECOND).await;
-    let before = cluster.host(1).take_usage().unwrap().live_bytes;
+    wait(1_000).await;
+    let before = op.usage().live_bytes;
     let work = async |number: usize| {
         let client = &clients[number % clients.len()];
-        R::sleep(Duration::from_millis(pick(&[0, 5, 50]))).await;
+        wait(pick(&[0, 5, 50])).await;
         match number {
             0 => {
                 let RangeRequest { key, range_end, .. } = deleted.range.clone();
@@ -164,7 +146,7 @@ async fn mix(cluster: Cluster, host: ClientHost) {
     };
     join_all((0..24).map(work)).await;
     // A budget that follows the free memory has half of it.
-    let held = cluster.host(1).take_usage().unwrap().peak_bytes - before;
+    let held = op.usage().peak_bytes - before;
     assert!((1..2 * BUDGET_BYTES).contains(&(held as usize)), "the clients take {held} bytes");
 }
 
@@ -181,7 +163,7 @@ type Pairs = Vec<(Bytes, Bytes)>;
 fn draw_branch(data: &mut Data, is_writing: bool, lists: &mut Vec<Pairs>) -> Vec<RequestOp> {
     let RangeRequest { key, range_end, .. } = data.range.clone();
     let draw = |_| {
-        let any = R::random_u64() as usize % data.pairs.len().max(1);
+        let any = below(data.pairs.len().max(1));
         let (op, list): (RequestOp, _) = match pick(&[0, 0, 1, 2, 3, 4, 5]) {
             1 => {
                 let (limit, mut sorted) = (pick(&[0, 3]), data.pairs.clone());
@@ -236,11 +218,11 @@ fn returned(txn: TxnResponse) -> Vec<Pairs> {
 }
 
 /// Transactions compare and return twice the budget, several times over. Another client compacts all the time.
-async fn large_transactions(cluster: Cluster, host: ClientHost) {
-    let (client, compactor) = (connect(&host).await, connect(&host).await);
+async fn large_transactions(op: &Operator) {
+    let (client, compactor) = (op.api(1).await, op.api(1).await);
     let mut data = Data::write(&client, "data", 2 * BUDGET_BYTES).await;
-    R::sleep(SECOND).await;
-    let before = cluster.host(1).take_usage().unwrap().live_bytes;
+    wait(1_000).await;
+    let before = op.usage().live_bytes;
     let transactions = async {
         let RangeRequest { key, range_end, .. } = data.range.clone();
         for _ in 0..3 {
@@ -271,8 +253,8 @@ async fn large_transactions(cluster: Cluster, host: ClientHost) {
             compactor.kv().compact(request).await.unwrap();
         }
     };
-    R::select2(transactions, compactions).await;
-    let held = cluster.host(1).take_usage().unwrap().peak_bytes - before;
+    select(pin!(transactions), pin!(compactions)).await;
+    let held = op.usage().peak_bytes - before;
     assert!((held as usize) < 3 * BUDGET_BYTES / 2, "the client takes {held} bytes");
 }
 
@@ -285,11 +267,11 @@ fn transactions_and_deletions_return_more_than_the_budget() {
 
 #[test]
 fn small_writes_wait_for_room_for_their_previous_values() {
-    with_small_budget(1, |cluster, host| async move {
-        let client = connect(&host).await;
+    with_small_budget(1, async |op| {
+        let client = op.api(1).await;
         let data = Data::write(&client, "data", 4 * BUDGET_BYTES).await;
-        R::sleep(SECOND).await;
-        let before = cluster.host(1).take_usage().unwrap().live_bytes;
+        wait(1_000).await;
+        let before = op.usage().live_bytes;
         let delete = async |(key, _): (Bytes, Bytes)| {
             let request = DeleteRangeRequest { prev_kv: true, ..DeleteRangeRequest::key(key) };
             client.kv().delete_range(request).await.unwrap().into_inner().prev_kvs
@@ -299,13 +281,13 @@ fn small_writes_wait_for_room_for_their_previous_values() {
             previous.extend(join_all(Vec::from_iter(pairs.iter().cloned().map(delete))).await);
         }
         data.expect(previous.concat());
-        let held = cluster.host(1).take_usage().unwrap().peak_bytes - before;
+        let held = op.usage().peak_bytes - before;
         assert!((held as usize) < 2 * BUDGET_BYTES, "the client takes {held} bytes");
     });
 }
 
 /// Writes a thousand keys of 1 KB.
-async fn write_long_keys(client: &Client<Channel>) {
+async fn write_long_keys(client: &Api) {
     for batch in 0..10 {
         let put = |at| PutRequest::new(format!("{batch}/{at:01000}"), format!("{}", at % 7)).into();
         let txn = TxnRequest { success: (0..100).map(put).collect(), ..Default::default() };
@@ -315,15 +297,15 @@ async fn write_long_keys(client: &Client<Channel>) {
 
 #[test]
 fn lists_without_values_may_exceed_the_budget() {
-    with_small_budget(1, |cluster, host| async move {
-        let client = connect(&host).await;
+    with_small_budget(1, async |op| {
+        let client = op.api(1).await;
         write_long_keys(&client).await;
         for sort_target in [SortTarget::Key, SortTarget::Mod, SortTarget::Value] {
             let (sort_target, sort_order) = (sort_target.into(), SortOrder::Descend.into());
             let range = RangeRequest { sort_target, sort_order, ..RangeRequest::all() };
             let mut kvs = client.kv().range(range.clone()).await.unwrap().into_inner().kvs;
             kvs.iter_mut().for_each(|kv| kv.value.clear());
-            let before = cluster.host(1).take_usage().unwrap().live_bytes;
+            let before = op.usage().live_bytes;
             let success = vec![RangeRequest { keys_only: true, ..range }.into(); 12];
             let txn = client.kv().txn(TxnRequest { success, ..Default::default() }).await.unwrap();
             for op in txn.into_inner().responses {
@@ -332,7 +314,7 @@ fn lists_without_values_may_exceed_the_budget() {
                 };
                 assert!(list.kvs == kvs);
             }
-            let held = cluster.host(1).take_usage().unwrap().peak_bytes - before;
+            let held = op.usage().peak_bytes - before;
             assert!((held as usize) < BUDGET_BYTES, "the client takes {held} bytes");
         }
     });
@@ -340,8 +322,8 @@ fn lists_without_values_may_exceed_the_budget() {
 
 #[test]
 fn a_write_fails_unchanged_only_if_the_keys_of_its_chosen_branch_would_not_fit() {
-    with_small_budget(1, |_, host| async move {
-        let client = connect(&host).await;
+    with_small_budget(1, async |op| {
+        let client = op.api(1).await;
         write_long_keys(&client).await;
         let keys = RangeRequest { keys_only: true, min_mod_revision: 1, ..RangeRequest::all() };
         let first =
@@ -362,8 +344,8 @@ fn a_write_fails_unchanged_only_if_the_keys_of_its_chosen_branch_would_not_fit()
 
 #[test]
 fn unread_observers_take_bounded_memory_and_miss_no_value() {
-    with_small_budget(1, |cluster, host| async move {
-        let (leader, careless) = (connect(&host).await, connect(&host).await);
+    with_small_budget(1, async |op| {
+        let (leader, careless) = (op.api(1).await, op.api(1).await);
         let campaign = CampaignRequest { name: "e".into(), ..Default::default() };
         let key = leader.election().campaign(campaign).await.unwrap().into_inner().leader;
         let mut observers = Vec::new();
@@ -372,12 +354,12 @@ fn unread_observers_take_bounded_memory_and_miss_no_value() {
             observers.push(observer.unwrap().into_inner());
             observers.last_mut().unwrap().message().await.unwrap();
         }
-        let before = cluster.host(1).take_usage().unwrap().live_bytes;
+        let before = op.usage().live_bytes;
         let value = |number| Bytes::from(vec![number; 100_000]);
         for number in 0..40 {
             let request = ProclaimRequest { leader: key.clone(), value: value(number) };
             leader.election().proclaim(request).await.unwrap();
-            R::sleep(SECOND / 10).await;
+            wait(100).await;
         }
         let read = async |mut observer: tonic::Streaming<LeaderResponse>| {
             for number in 0..40 {
@@ -387,21 +369,21 @@ fn unread_observers_take_bounded_memory_and_miss_no_value() {
             }
         };
         join_all(observers.into_iter().map(read)).await;
-        let held = cluster.host(1).take_usage().unwrap().peak_bytes - before;
+        let held = op.usage().peak_bytes - before;
         assert!((held as usize) < 3 * BUDGET_BYTES, "the client takes {held} bytes");
     });
 }
 
 #[test]
 fn a_flood_of_new_watchers_is_held_back_and_its_stream_goes_on() {
-    with_small_budget(1, |_, host| async move {
-        let client = connect(&host).await;
+    with_small_budget(1, async |op| {
+        let client = op.api(1).await;
         let key = || vec![b'k'; 7 << 10];
         let create = move |_| WatchRequest::from(WatchCreateRequest::key(key()));
         let open = async |count| {
             let requests = stream::iter((0..count).map(create));
             let mut responses = client.watch().watch(requests).await.unwrap().into_inner();
-            while let Ok(created) = R::timeout(SECOND, responses.next()).await {
+            while let Some(created) = timeout(1_000, responses.next()).await {
                 assert!(!created.unwrap().unwrap().canceled);
             }
             responses
@@ -409,27 +391,27 @@ fn a_flood_of_new_watchers_is_held_back_and_its_stream_goes_on() {
         let (few, mut flood) = (open(100).await, open(5_000).await);
         drop(few);
         assert!(flood.message().await.unwrap().unwrap().created);
-        connect(&host).await.kv().put(PutRequest::new(key(), "")).await.unwrap();
+        op.api(1).await.kv().put(PutRequest::new(key(), "")).await.unwrap();
         while flood.message().await.unwrap().unwrap().events.is_empty() {}
     });
 }
 
 #[test]
 fn too_many_watchers_wait_for_a_cancellation_and_leave_room_for_calls() {
-    with_small_budget(1, |cluster, host| async move {
+    with_small_budget(1, async |op| {
         let (client, (requests, mut queue)) =
-            (connect(&host).await, tokio::sync::mpsc::unbounded_channel());
+            (op.api(1).await, tokio::sync::mpsc::unbounded_channel());
         let queue = stream::poll_fn(move |task| queue.poll_recv(task));
         let mut responses = client.watch().watch(queue).await.unwrap().into_inner();
         let mut watchers = 0;
         loop {
             requests.send(WatchCreateRequest::key(vec![b'k'; 7 << 10]).into()).unwrap();
-            let Ok(created) = R::timeout(SECOND, responses.next()).await else { break };
+            let Some(created) = timeout(1_000, responses.next()).await else { break };
             assert!(!created.unwrap().unwrap().canceled && watchers < BUDGET_BYTES / (8 << 10));
             watchers += 1;
         }
         assert!(watchers > BUDGET_BYTES / (16 << 10), "only {watchers} watchers fit");
-        let held = cluster.held(1);
+        let held = op.held(1);
         assert!(held.contains(&("connections", 1)) && held.contains(&("watchers", watchers)));
         let refusal = client.watch().watch(stream::pending::<WatchRequest>()).await.unwrap_err();
         assert_eq!(

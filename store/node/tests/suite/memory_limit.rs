@@ -1,53 +1,43 @@
 //! What clients store or delete never exceeds the member's memory limit.
 
-#![expect(clippy::unwrap_used, reason = "a failed test panics")]
-
-use std::time::Duration;
-
+use detcd_api::Error;
 use detcd_api::etcdserverpb::*;
-use detcd_api::{Client, Error};
-use detcd_node::grpc::Channel;
 use futures_util::{FutureExt, stream};
-use openraft_rt::AsyncRuntime;
-use sim::{ClientHost, Cluster, SimRuntime};
 use tonic::{Code, Status};
 
-use crate::memory_budget::{connect, pick, with_memory};
+use crate::memory_budget::with_memory;
+use crate::operator::*;
 
 const LIMIT_BYTES: u64 = 40 << 20;
 const BATCH_KEYS: usize = 128;
 
 /// The keys of a batch begin with its number.
-async fn write(
-    client: &Client<Channel>,
-    batch: usize,
-    (key_bytes, lease): (usize, i64),
-) -> Result<(), Status> {
+async fn write(client: &Api, batch: usize, (key_bytes, lease): (usize, i64)) -> Result<(), Status> {
     let key = |at| format!("{batch:05}/{at:0key_bytes$}");
     let put = |at| PutRequest { lease, ..PutRequest::new(key(at), "") }.into();
     let success = (0..BATCH_KEYS).map(put).collect();
     client.kv().txn(TxnRequest { success, ..Default::default() }).await.map(drop)
 }
 
-async fn delete_before(client: &Client<Channel>, batch: usize) -> Result<i64, Status> {
+async fn delete_before(client: &Api, batch: usize) -> Result<i64, Status> {
     let range_end = format!("{batch:05}").into();
     let request = DeleteRangeRequest { key: "0".into(), range_end, prev_kv: false };
     Ok(client.kv().delete_range(request).await?.into_inner().header.unwrap().revision)
 }
 
 /// Writes until NOSPACE, and returns the number of batches.
-async fn fill(cluster: &Cluster, client: &Client<Channel>, kind: (usize, i64)) -> usize {
+async fn fill(op: &Operator, client: &Api, kind: (usize, i64)) -> usize {
     let mut batches = 0;
     while let Ok(()) = write(client, batches, kind).await.inspect_err(|refusal| {
         assert_eq!(Error::from_status(refusal), Some(Error::NoSpace));
     }) {
         batches += 1;
-        assert!(cluster.host(1).take_usage().unwrap().peak_bytes < LIMIT_BYTES, "{kind:?}");
+        assert!(op.usage().peak_bytes < LIMIT_BYTES, "{kind:?}");
     }
     batches
 }
 
-async fn count(client: &Client<Channel>) -> usize {
+async fn count(client: &Api) -> usize {
     let request = RangeRequest { count_only: true, ..RangeRequest::all() };
     client.kv().range(request).await.unwrap().into_inner().count as usize
 }
@@ -57,18 +47,18 @@ fn watch_all(start_revision: i64) -> WatchRequest {
     WatchCreateRequest { key, range_end, start_revision, ..Default::default() }.into()
 }
 
-async fn fill_and_free(cluster: Cluster, host: ClientHost) {
-    let (client, kind) = (connect(&host).await, (pick(&[3, 100, 2_000]), 0));
-    let batches = fill(&cluster, &client, kind).await;
-    let used = cluster.host(1).take_usage().unwrap().live_bytes;
+async fn fill_and_free(op: &Operator) {
+    let (client, kind) = (op.api(1).await, (pick(&[3, 100, 2_000]), 0));
+    let batches = fill(op, &client, kind).await;
+    let used = op.usage().live_bytes;
     assert!(used > LIMIT_BYTES / 5 * 3, "{kind:?} is refused at {used} bytes");
     for end in (0..batches / 2).step_by(1 + batches / 50) {
         let revision = delete_before(&client, end).await.unwrap();
         let compaction = CompactionRequest { revision, physical: true };
         client.kv().compact(compaction).await.unwrap();
     }
-    assert!(cluster.host(1).take_usage().unwrap().peak_bytes < LIMIT_BYTES, "{kind:?}");
-    SimRuntime::sleep(Duration::from_secs(6)).await;
+    assert!(op.usage().peak_bytes < LIMIT_BYTES, "{kind:?}");
+    wait(6_000).await;
     write(&client, 0, kind).await.unwrap();
 }
 
@@ -81,8 +71,8 @@ fn keys_that_fill_the_memory_raise_nospace_until_they_are_removed() {
 
 #[test]
 fn a_deletion_beyond_the_free_memory_changes_nothing_and_works_in_parts() {
-    with_memory(1, Some(LIMIT_BYTES), |cluster, host| async move {
-        let (client, batches) = (connect(&host).await, 500);
+    with_memory(1, Some(LIMIT_BYTES), async |op| {
+        let (client, batches) = (op.api(1).await, 500);
         for batch in 0..batches {
             write(&client, batch, (3, 0)).await.unwrap();
         }
@@ -106,36 +96,36 @@ fn a_deletion_beyond_the_free_memory_changes_nothing_and_works_in_parts() {
             delete_before(&client, batches / 5 * part).await.unwrap();
         }
         assert_eq!(count(&client).await, 0);
-        assert!(cluster.host(1).take_usage().unwrap().peak_bytes < LIMIT_BYTES);
+        assert!(op.usage().peak_bytes < LIMIT_BYTES);
     });
 }
 
 #[test]
 fn the_largest_lease_that_a_member_accepts_can_end() {
     for seed in 0..4 {
-        with_memory(seed, Some(LIMIT_BYTES), |cluster, host| async move {
-            let (client, key_bytes) = (connect(&host).await, pick(&[3, 30, 300]));
+        with_memory(seed, Some(LIMIT_BYTES), async |op| {
+            let (client, key_bytes) = (op.api(1).await, pick(&[3, 30, 300]));
             client.lease().lease_grant(LeaseGrantRequest { id: 7, ttl: 9_000 }).await.unwrap();
-            let keys = fill(&cluster, &client, (key_bytes, 7)).await * BATCH_KEYS;
+            let keys = fill(op, &client, (key_bytes, 7)).await * BATCH_KEYS;
             // etcd 3.7 needs about this much for each key of a lease that ends.
             assert!(keys * (1_150 + 7 * key_bytes) > LIMIT_BYTES as usize, "only {keys} keys fit");
             client.lease().lease_revoke(LeaseRevokeRequest { id: 7 }).await.unwrap();
-            SimRuntime::sleep(Duration::from_secs(6)).await;
+            wait(6_000).await;
             assert_eq!(count(&client).await, 0);
-            assert!(cluster.host(1).take_usage().unwrap().peak_bytes < LIMIT_BYTES);
+            assert!(op.usage().peak_bytes < LIMIT_BYTES);
         });
     }
 }
 
 #[test]
 fn a_watcher_waits_for_the_memory_of_a_large_revision_and_lets_others_pass() {
-    with_memory(1, Some(LIMIT_BYTES), |cluster, host| async move {
-        let (client, member, batches) = (connect(&host).await, cluster.host(1), 300);
+    with_memory(1, Some(LIMIT_BYTES), async |op| {
+        let (client, member, batches) = (op.api(1).await, op.host(1), 300);
         for batch in 0..batches {
             write(&client, batch, (3, 0)).await.unwrap();
         }
         let revision = delete_before(&client, batches).await.unwrap();
-        SimRuntime::sleep(Duration::from_secs(6)).await;
+        wait(6_000).await;
         let taken = LIMIT_BYTES - member.take_usage().unwrap().live_bytes - (7 << 20);
         let neighbour = member.spawn(async move { vec![1_u8; taken as usize] }).await.unwrap();
         write(&client, batches, (3, 0)).await.unwrap();
@@ -144,7 +134,7 @@ fn a_watcher_waits_for_the_memory_of_a_large_revision_and_lets_others_pass() {
         for events in [0, 0, BATCH_KEYS] {
             assert_eq!(watch.message().await.unwrap().unwrap().events.len(), events);
         }
-        SimRuntime::sleep(Duration::from_secs(10)).await;
+        wait(10_000).await;
         assert!(member.take_usage().unwrap().peak_bytes < LIMIT_BYTES);
         drop(neighbour);
         assert_eq!(watch.message().await.unwrap().unwrap().events.len(), batches * BATCH_KEYS);
@@ -153,8 +143,8 @@ fn a_watcher_waits_for_the_memory_of_a_large_revision_and_lets_others_pass() {
 
 #[test]
 fn requests_on_unread_streams_stay_within_the_limit() {
-    with_memory(1, Some(LIMIT_BYTES), |cluster, host| async move {
-        let (careless, (start, started)) = (connect(&host).await, tokio::sync::watch::channel(()));
+    with_memory(1, Some(LIMIT_BYTES), async |op| {
+        let (careless, (start, started)) = (op.api(1).await, tokio::sync::watch::channel(()));
         let mut unread = Vec::new();
         for _ in 0..800 {
             let mut started = started.clone();
@@ -164,22 +154,22 @@ fn requests_on_unread_streams_stay_within_the_limit() {
             unread.push(careless.watch().watch(flood.flatten_stream()).await.unwrap());
         }
         start.send(()).unwrap();
-        SimRuntime::sleep(Duration::from_secs(10)).await;
-        write(&connect(&host).await, 0, (3, 0)).await.unwrap();
-        let peak = cluster.host(1).take_usage().unwrap().peak_bytes;
+        wait(10_000).await;
+        write(&op.api(1).await, 0, (3, 0)).await.unwrap();
+        let peak = op.usage().peak_bytes;
         assert!(peak < LIMIT_BYTES, "the member takes {peak} bytes");
     });
 }
 
 #[test]
 fn a_shortage_that_the_keys_have_not_caused_raises_no_alarm() {
-    with_memory(1, Some(LIMIT_BYTES), |cluster, host| async move {
-        let neighbour = cluster.host(1).spawn(async { vec![1_u8; LIMIT_BYTES as usize] });
-        let (_taken, client) = (neighbour.await.unwrap(), connect(&host).await);
+    with_memory(1, Some(LIMIT_BYTES), async |op| {
+        let neighbour = op.host(1).spawn(async { vec![1_u8; LIMIT_BYTES as usize] });
+        let (_taken, client) = (neighbour.await.unwrap(), op.api(1).await);
         for batch in 0..300 {
             write(&client, batch, (100, 0)).await.unwrap();
         }
-        SimRuntime::sleep(Duration::from_secs(1)).await;
+        wait(1_000).await;
         write(&client, 0, (100, 0)).await.unwrap();
     });
 }

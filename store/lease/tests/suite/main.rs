@@ -1,3 +1,0 @@
-//! Tests of leases in a simulated cluster.
-
-mod lease;
