@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::Case;
 use super::renumber::renumber;
-use crate::plan::{Action, ClusterPlan, Plan, RequestNumber, Workload};
+use crate::plan::{Action, Actor, ClusterPlan, Plan, RequestNumber, Workload};
 use crate::run::Callers;
 use crate::script::parse;
 
@@ -14,7 +14,7 @@ pub(super) type Reduction = fn(&Case) -> Vec<Plan>;
 
 /// Reductions that remove what the failure does not need. Those that save the most real time come first.
 pub(super) const COARSE: &[Reduction] =
-    &[end_at_finding, lighter_load, fewer_steps, fewer_client_kinds, plainer_cluster];
+    &[end_at_finding, barest, lighter_load, fewer_steps, fewer_client_kinds, plainer_cluster];
 /// Reductions that leave fewer chances for the failure. They come last, because few seeds reproduce it afterwards.
 pub(super) const FINE: &[Reduction] = &[
     exact_times,
@@ -81,6 +81,23 @@ fn paced(plan: &Plan, requests: u32) -> Option<Plan> {
     let pace = (plan.duration * senders / requests).max(of_callers.unwrap_or_default());
     let pace = round_down(pace, Duration::from_millis(1));
     (pace >= plan.workload.pace * 2).then(|| changed(plan, |plan| plan.workload.pace = pace))
+}
+
+/// Removes nearly everything at once. Many failures need little, and these runs cost little even if they pass.
+fn barest(Case { plan, .. }: &Case) -> Vec<Plan> {
+    let mut settings = ClusterPlan::default();
+    if plan.cluster.has(Actor::Callers) {
+        settings.add(Actor::Callers);
+    }
+    let mut plans = Vec::new();
+    for requests in [40, 250] {
+        let light = paced(plan, requests).unwrap_or_else(|| plan.clone());
+        for light in [with_settings(&light, settings.clone()), light] {
+            let calm = changed(&light, |plan| plan.steps.clear());
+            plans.extend([with_members(&calm, 1), with_members(&light, 1), calm, light]);
+        }
+    }
+    plans
 }
 
 /// Requests take most of a run's real time. A few hundred cost as much as the rest of the run.
@@ -163,20 +180,21 @@ fn fewer_clients(Case { plan, .. }: &Case) -> Vec<Plan> {
     CLIENTS.map(|count| changed(plan, |plan| *count(plan) = count(plan).div_ceil(2))).into()
 }
 
+fn with_members(plan: &Plan, members: usize) -> Plan {
+    changed(plan, |plan| {
+        plan.cluster.members = members;
+        plan.steps.iter_mut().for_each(|step| renumber(&mut step.action, members));
+    })
+}
+
+/// Replaces the settings, except those that make a run smaller.
+fn with_settings(plan: &Plan, settings: ClusterPlan) -> Plan {
+    let ClusterPlan { members, quick_end, only_requests, .. } = plan.cluster.clone();
+    Plan { cluster: ClusterPlan { members, quick_end, only_requests, ..settings }, ..plan.clone() }
+}
+
 fn plainer_cluster(Case { plan, .. }: &Case) -> Vec<Plan> {
     let sizes = [1, 3].into_iter().filter(|members| *members < plan.cluster.members);
-    let smaller = sizes.map(|members| {
-        changed(plan, |plan| {
-            plan.cluster.members = members;
-            plan.steps.iter_mut().for_each(|step| renumber(&mut step.action, members));
-        })
-    });
-    let ClusterPlan { members, quick_end, ref only_requests, .. } = plan.cluster;
-    let kept = |cluster: ClusterPlan| {
-        let cluster =
-            ClusterPlan { members, quick_end, only_requests: only_requests.clone(), ..cluster };
-        Plan { cluster, ..plan.clone() }
-    };
     // A script has one setting per line, so a new setting needs no reduction of its own.
     let script = Plan { steps: Vec::new(), ..plan.clone() }.to_string();
     let lines: Vec<&str> = script.lines().collect();
@@ -189,9 +207,9 @@ fn plainer_cluster(Case { plan, .. }: &Case) -> Vec<Plan> {
         cluster.drills.remove(place);
         cluster
     });
-    let only_actors = ClusterPlan { drills: plan.cluster.drills.clone(), ..ClusterPlan::default() };
-    let plainest = [ClusterPlan::default(), only_actors].into_iter();
-    smaller.chain(plainest.chain(without_actor).chain(without_line).map(kept)).collect()
+    let settings = [ClusterPlan::default()].into_iter().chain(without_actor).chain(without_line);
+    let smaller = sizes.map(|members| with_members(plan, members));
+    smaller.chain(settings.map(|settings| with_settings(plan, settings))).collect()
 }
 
 fn plainer_requests(Case { plan, .. }: &Case) -> Vec<Plan> {
