@@ -47,6 +47,8 @@ struct Opened<R: Runtime> {
     answers: Mutex<Answers>,
     /// When the unanswered heartbeats were sent, oldest first.
     unanswered: VecDeque<<R as AsyncRuntime>::Instant>,
+    /// Whether the stream has taken the latest heartbeat.
+    has_last: bool,
 }
 
 impl<R: Runtime> Heartbeats<R> {
@@ -66,10 +68,13 @@ impl<R: Runtime> Heartbeats<R> {
         if is_over {
             let (requests, receiver) = mpsc::channel(UNANSWERED_MAX);
             let answers = Mutex::new(open(ReceiverStream::new(receiver)));
-            self.stream = Some(Opened { requests, answers, unanswered: VecDeque::new() });
+            self.stream =
+                Some(Opened { requests, answers, unanswered: VecDeque::new(), has_last: false });
         }
         let stream = self.stream.as_mut().expect("the stream was opened above");
-        if stream.unanswered.len() < UNANSWERED_MAX && stream.requests.try_send(request).is_ok() {
+        stream.has_last =
+            stream.unanswered.len() < UNANSWERED_MAX && stream.requests.try_send(request).is_ok();
+        if stream.has_last {
             stream.unanswered.push_back(Instant::now());
         }
     }
@@ -85,7 +90,7 @@ impl<R: Runtime> Heartbeats<R> {
     pub(super) async fn answer(&mut self, patience: Duration) -> Result<Answer, Status> {
         let Some(stream) = &mut self.stream else { return Err(ended()) };
         let answer = stream.newest_answer(self.age_max, patience).await;
-        if answer.is_err() {
+        if !answer.as_ref().is_ok_and(|it| matches!(it.response.result, Some(Matched(_)))) {
             self.stream = None;
         }
         answer
@@ -122,7 +127,7 @@ impl<R: Runtime> Opened<R> {
             let Some(sent_at) = self.unanswered.pop_front() else { continue };
             let round_trip = sent_at.elapsed();
             if round_trip <= age_max {
-                let is_to_last = self.unanswered.is_empty();
+                let is_to_last = self.has_last && self.unanswered.is_empty();
                 return Ok(Answer { response, is_to_last, round_trip });
             }
         }
@@ -201,8 +206,9 @@ mod tests {
             assert_eq!((follower.heard(), next(&mut heartbeats)), (vec![term], None));
         }
         for term in 1..=3 {
-            follower.answer(Ok(term));
-            assert_eq!(next(&mut heartbeats), Some(Ok((term, term == 3))));
+            follower.succeed();
+            let answer = heartbeats.answer(Duration::ZERO).now_or_never().unwrap().unwrap();
+            assert_eq!(answer.is_to_last, term == 3);
         }
         assert_eq!(next(&mut heartbeats), None);
     }
@@ -230,11 +236,13 @@ mod tests {
     #[test]
     fn a_refusal_is_returned_although_the_stream_ends_behind_it() {
         let (mut heartbeats, mut follower) = (Heartbeats::new(LONG), Follower::default());
-        (1..=2).for_each(|term| follower.send(&mut heartbeats, term));
+        follower.send(&mut heartbeats, 1);
         follower.answer(Ok(1));
         follower = Follower::default();
-        follower.send(&mut heartbeats, 3);
+        follower.send(&mut heartbeats, 2);
         assert_eq!(next(&mut heartbeats), Some(Ok((1, false))));
+        follower.send(&mut heartbeats, 3);
+        assert_eq!(follower.heard(), [3]);
     }
 
     #[test]

@@ -305,7 +305,7 @@ impl<R: Runtime> Link<R> {
         meter.answered();
         meter.round_trips.observe(answer.round_trip.as_secs_f64());
         // openraft attributes a conflict to the latest heartbeat. A conflict with an earlier heartbeat counts if both
-        // name the same entry: if a round trip is longer than the interval, no other conflict ever arrives.
+        // name the same entry: if a round trip is longer than the interval, every conflict answers an earlier one.
         if matches!(answer.response.result, Some(Conflict(_)))
             && let Err(flaw) = covered.check(&answer.response)
         {
