@@ -27,7 +27,7 @@ named! {
     }
 }
 
-/// The number of an ordinary client, and the number of one of its requests. Both count from 1.
+/// The number of a client, and the number of one of its requests. Both count from 1. The callers are clients 100 and 101.
 pub type RequestNumber = (usize, u64);
 
 /// Everything about a run except its seed.
@@ -78,7 +78,7 @@ pub struct ClusterPlan {
     pub json: bool,
     /// The deadline that the clients of the workload send with each unary call; 0 for none.
     pub deadline: Duration,
-    /// If this is not empty, the ordinary clients omit all other requests.
+    /// If this is not empty, the ordinary clients and the callers omit all other requests.
     pub only_requests: BTreeSet<RequestNumber>,
     /// Whether the members write audit logs.
     pub audit: bool,

@@ -23,7 +23,7 @@ type Stage = (&'static [&'static [Reduction]], u64);
 
 const STAGES: [Stage; 5] =
     [(&[COARSE], 1), (&[COARSE], 2), (&[FINE], 3), (&[COARSE, FINE], 6), (&[COARSE, FINE], 16)];
-/// One more stage for a case that still has more than `OPERATIONS_GOAL` operations. It comes last, because the chosen
+/// One more stage for a case that still has more than `OPERATIONS_GOAL` operations. It comes late, because the chosen
 /// requests suit only one seed.
 const LAST_STAGE: Stage = (&[&[chosen_requests], COARSE, FINE], 1);
 const OPERATIONS_GOAL: usize = 20;
@@ -102,10 +102,11 @@ impl Search<'_> {
     pub(crate) fn shrink_after(&self, early: &Search<'_>, mut best: Case) -> Case {
         let mut tried = Tried::new();
         STAGES.into_iter().for_each(|stage| early.run_stage(stage, &mut best, &mut tried));
+        let is_cut_short = (early.is_over)();
         if best.failure.operations > OPERATIONS_GOAL {
             self.run_stage(LAST_STAGE, &mut best, &mut tried);
         }
-        if (early.is_over)() {
+        if is_cut_short {
             STAGES.into_iter().for_each(|stage| self.run_stage(stage, &mut best, &mut tried));
         }
         best
@@ -225,8 +226,15 @@ fn is_fair(plan: &Plan, original: &Plan) -> bool {
             )
         })
     }
-    !plan.steps.iter().any(|step| matches!(step.action, Action::Serves { .. }))
-        || (plan.cluster == original.cluster
-            && plan.duration == original.duration
-            && kept(plan).eq(kept(original)))
+    let (own, was) = (&plan.cluster, &original.cluster);
+    // Slow machines need their timeouts, and must not spread to further members.
+    let is_harsher = !own.speeds.is_default()
+        && (own.election_timeout < was.election_timeout
+            || own.speeds.slow_members != was.speeds.slow_members);
+    let checks_service = plan.steps.iter().any(|step| matches!(step.action, Action::Serves { .. }));
+    !is_harsher
+        && (!checks_service
+            || (plan.cluster == original.cluster
+                && plan.duration == original.duration
+                && kept(plan).eq(kept(original))))
 }

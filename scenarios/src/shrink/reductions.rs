@@ -83,7 +83,7 @@ fn paced(plan: &Plan, requests: u32) -> Option<Plan> {
     (pace >= plan.workload.pace * 2).then(|| changed(plan, |plan| plan.workload.pace = pace))
 }
 
-/// Removes nearly everything at once. Many failures need little, and these runs cost little even if they pass.
+/// Removes nearly everything at once. Many failures need little, and a bare plan costs little even if it passes.
 fn barest(Case { plan, .. }: &Case) -> Vec<Plan> {
     let mut settings = ClusterPlan::default();
     if plan.cluster.has(Actor::Callers) {
@@ -207,7 +207,9 @@ fn plainer_cluster(Case { plan, .. }: &Case) -> Vec<Plan> {
         cluster.drills.remove(place);
         cluster
     });
-    let settings = [ClusterPlan::default()].into_iter().chain(without_actor).chain(without_line);
+    let fast = ClusterPlan { speeds: Default::default(), ..plan.cluster.clone() };
+    let settings =
+        [ClusterPlan::default(), fast].into_iter().chain(without_actor).chain(without_line);
     let smaller = sizes.map(|members| with_members(plan, members));
     smaller.chain(settings.map(|settings| with_settings(plan, settings))).collect()
 }

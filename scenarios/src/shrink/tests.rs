@@ -69,6 +69,15 @@ fn a_check_keeps_the_size_of_a_burst() {
 }
 
 #[test]
+fn slow_machines_keep_their_timeout_and_their_number() {
+    let plan = |settings: &str| parse("test", &format!("# A test.\n{settings}")).unwrap();
+    let slow = plan("election-timeout 20s\nfsync 2s\nslow-members 1");
+    assert!(!is_fair(&plan("fsync 2s\nslow-members 1"), &slow));
+    assert!(!is_fair(&plan("election-timeout 20s\nfsync 2s"), &slow));
+    assert!(is_fair(&plan(""), &slow));
+}
+
+#[test]
 fn a_name_stays_while_a_step_uses_it() {
     let Case { plan, .. } = shrunk(1, |plan, _| has(plan, "pause"));
     assert_eq!(steps(&plan), ["at 100ms remember any as old", "at 200ms pause old for 1s"]);
