@@ -36,7 +36,9 @@ fn an_alarm_that_a_client_has_raised_survives_restarts_until_it_is_disarmed() {
                 op.api(members).await.maintenance().alarm(request).await.unwrap();
                 for _ in 0..3 {
                     wait(20_000).await;
-                    assert_eq!(op.writes(1, "k").await, action == AlarmAction::Deactivate);
+                    let put = op.api(1).await.kv().put(PutRequest::new("k", "")).await;
+                    let due = (action == AlarmAction::Activate).then_some(Error::NoSpace);
+                    assert_eq!(put.err().map(known), due);
                     op.power_loss(1);
                     op.restart(1);
                 }

@@ -56,7 +56,8 @@ fn without_a_leader_hasleader_requests_fail_at_once_and_other_requests_time_out(
             let expiry = Status::new(Code::DeadlineExceeded, "context deadline exceeded");
             assert_fails(op, kv.put(put), expiry, 7).await;
             assert_fails(op, kv.range(get.clone()), Error::Timeout, 7).await;
-            kv.range(RangeRequest { serializable: true, ..get }).await.unwrap();
+            let local = kv.range(RangeRequest { serializable: true, ..get }).await.unwrap();
+            assert_eq!(local.get_ref().count, 0);
             // A linearizable member list needs a leader, and a local one does not (G68).
             let list = |linearizable| MemberListRequest { linearizable };
             assert_fails(op, cluster.member_list(list(true)), Error::Timeout, 7).await;

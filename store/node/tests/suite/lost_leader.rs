@@ -48,8 +48,9 @@ fn a_forwarded_write_succeeds_exactly_if_it_outlives_its_leader() {
 #[test]
 fn a_membership_change_succeeds_exactly_if_it_takes_effect() {
     let added = Vec::from_iter((0..60).map(|seed| {
-        operate(seed, defaults(3, |it| it.strict_reconfig_check = false), async move |op| {
+        operate(seed, defaults(3, |_| {}), async move |op| {
             op.ready().await;
+            wait(6_000).await;
             let mut cluster = op.api(2).await.cluster();
             let learner = MemberAddRequest { peer_ur_ls: vec![absent_url(1)], is_learner: true };
             let failure = async {

@@ -215,6 +215,18 @@ fn an_addition_is_refused_as_soon_as_a_new_leader_loses_a_follower() {
 }
 
 #[test]
+fn max_learners_limits_the_learners() {
+    operate(1, settings(3, |it| it.max_learners = 2), async |op| {
+        let api = op.ready().await;
+        let add = async |number| add(&api, &absent_url(number), true).await;
+        let (first, _) = (add(1).await.unwrap(), add(2).await.unwrap());
+        assert_eq!(add(3).await.err(), Some(Error::TooManyLearners));
+        remove(&api, first.member.unwrap().id).await.unwrap();
+        add(3).await.unwrap();
+    });
+}
+
+#[test]
 fn with_the_strict_check_a_new_cluster_refuses_all_changes_for_five_seconds() {
     for seed in 0..8 {
         let is_strict = seed % 4 > 0;

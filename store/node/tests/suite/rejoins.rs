@@ -160,6 +160,7 @@ fn a_follower_of_an_idle_leader_catches_up_after_its_disk_was_rolled_back() {
             op.restart(3);
             let revision = put(&api, "acknowledged", 0).await;
             wait(2_000).await;
+            assert_eq!(op.state(3).revision, revision);
             let delay = Duration::from_millis(one_way_ms);
             for (from, to) in [(1, 3), (3, 1)] {
                 let latency = delay..delay + Duration::from_millis(1);

@@ -23,7 +23,8 @@ async fn overwrite(api: Api) {
 }
 
 fn assert_caught_up_by_one_snapshot(op: &Operator) {
-    assert_eq!((op.state(2).snapshots_installed, op.state(2).revision), (1, op.state(1).revision));
+    assert_eq!((op.observed().snapshots_installed(), op.state(2).snapshots_installed), (1, 1));
+    assert_eq!(op.state(2).revision, op.state(1).revision);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use detcd_api::etcdserverpb::RangeRequest;
 use detcd_data_dir::restore::{Draft, restore_log};
 use detcd_etcd_format::SnapshotContent;
 use detcd_machine::Command;
@@ -20,8 +21,10 @@ fn short_log(members: usize) -> ClusterConfig {
     })
 }
 
+/// Reads all keys linearizably.
 async fn names(op: &Operator, member: usize) -> Vec<String> {
-    op.keys(member).await.iter().map(|it| String::from_utf8_lossy(&it.key).into()).collect()
+    let read = op.api(member).await.kv().range(RangeRequest::all()).await.unwrap();
+    read.get_ref().kvs.iter().map(|it| String::from_utf8_lossy(&it.key).into()).collect()
 }
 
 async fn is_fenced(op: &Operator, member: usize) -> bool {

@@ -1,4 +1,5 @@
 //! No random message makes a member panic. It may stop one, because a message that looks valid can break Raft.
+//! A real message with distorted numbers must not even do that.
 
 use std::sync::LazyLock;
 
