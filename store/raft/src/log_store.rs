@@ -275,6 +275,17 @@ impl<R: Runtime> LogStore<R> {
     }
 }
 
+/// Whether no index of `range` lies before the first entry or after the last.
+fn is_whole(
+    range: &impl RangeBounds<u64>,
+    ends: Option<(&impl RaftEntry, &impl RaftEntry)>,
+) -> bool {
+    ends.is_some_and(|(first, last)| {
+        let outside = [first.index().checked_sub(1), last.index().checked_add(1)];
+        !outside.iter().flatten().any(|index| range.contains(index))
+    })
+}
+
 /// The size of an entry's command in bytes. Other entries are small and count as 0.
 fn command_bytes<R: Runtime>(entry: &Entry<R>) -> usize {
     match &entry.payload {
@@ -380,8 +391,13 @@ impl<R: Runtime> RaftLogReader<TypeConfig<R>> for LogStore<R> {
         B: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
         self.read_ahead.acquire().await.expect("the semaphore is never closed").forget();
-        let (entries, error) = match self.try_get_log_entries(range).await {
-            Ok(entries) => (entries, None),
+        let (entries, error) = match self.try_get_log_entries(range.clone()).await {
+            Ok(entries) if is_whole(&range, entries.first().zip(entries.last())) => (entries, None),
+            // A failed log refuses appends, but openraft may commit them before it learns of that. It would then take
+            // the missing entries for applied.
+            Ok(_) => {
+                (Vec::new(), Some(io::Error::other(format!("the log lacks entries of {range:?}"))))
+            }
             Err(error) => (Vec::new(), Some(error)),
         };
         stream::iter(entries.into_iter().map(Ok).chain(error.map(Err)))
