@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use detcd_node::observer::Observation;
 use futures_util::future::join_all;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
@@ -66,7 +67,7 @@ impl Accidents {
             }
             let missing: Vec<_> = due.difference(&serving).collect();
             let is_late = !missing.is_empty() && now >= asked_from + limit;
-            if is_late && !self.waits_for_operator(plan).await {
+            if is_late && !self.waits_for_operator(plan, &missing).await {
                 let message = format!(
                     "the members {missing:?} do not serve, although a quorum has been intact and \
                      connected for {}",
@@ -89,8 +90,8 @@ impl Accidents {
     }
 
     /// A changed value is left to the operator if no repair may replace it, or if the members cannot tell it from the
-    /// true one. An alarm must then say so.
-    async fn waits_for_operator(&self, plan: &Plan) -> bool {
+    /// true one. An alarm must then say so, or the error of each `missing` member.
+    async fn waits_for_operator(&self, plan: &Plan, missing: &[&usize]) -> bool {
         let has_wrong_values = self.members.all().any(|it| !self.ledger.lock().has_true_values(it));
         let is_undecidable = {
             let ledger = self.ledger.lock();
@@ -100,7 +101,23 @@ impl Accidents {
         };
         // etcd's checks blame the whole cluster while they see no majority, which prevents repairs.
         let may_repair = plan.cluster.self_repair && plan.cluster.corruption_checks.is_zero();
-        has_wrong_values && (is_undecidable || !may_repair) && self.is_alarm_shown().await
+        // As in etcd, `InitialCorruptCheck` stops a member at any difference, even if its own data is right.
+        let are_stopped = !plan.cluster.self_repair
+            && missing.iter().all(|member| self.has_stopped_at_difference(**member));
+        has_wrong_values
+            && (is_undecidable || !may_repair)
+            && (are_stopped || self.is_alarm_shown().await)
+    }
+
+    /// Whether the member is down or starting, and its last error came from its initial check.
+    fn has_stopped_at_difference(&self, member: usize) -> bool {
+        let records = self.members.records();
+        let mut own = records.iter().rev().filter(|record| record.member == member);
+        let verdict = own.find_map(|record| match &record.observation {
+            Observation::Failed { reason } => Some(reason.contains("data inconsistency")),
+            _ => None,
+        });
+        verdict == Some(true) && self.members.cluster.look(member, 0).is_none()
     }
 
     /// With one history and an intact quorum, all members with true values must serve, or without self-repair the
