@@ -106,7 +106,7 @@ impl<R: Runtime> Opened<R> {
     ) -> Result<Answer, Status> {
         let begin = <R as AsyncRuntime>::Instant::now();
         let mut answer = self.next_answer(age_max).await?;
-        while !answer.is_to_last && matches!(answer.response.result, Some(Matched(_))) {
+        while !self.unanswered.is_empty() && matches!(answer.response.result, Some(Matched(_))) {
             let (next, left) =
                 (self.next_answer(age_max), patience.saturating_sub(begin.elapsed()));
             let newer = if left.is_zero() {

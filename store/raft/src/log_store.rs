@@ -382,7 +382,8 @@ impl<R: Runtime> RaftLogReader<TypeConfig<R>> for LogStore<R> {
         self.read(start, end).await
     }
 
-    /// openraft would read up to 1,024 entries of any size while the state machine waits for its disk.
+    /// openraft would read up to 1,024 entries of any size while the state machine waits for its disk. It uses this
+    /// method only for entries to apply, so an empty or incomplete result is an error here.
     async fn entries_stream<B>(
         &mut self,
         range: B,
