@@ -214,6 +214,7 @@ fn is_candidate(plan: &Plan, original: &Plan) -> bool {
 
 /// Whether a correct store could still pass the reduced `plan`. A plan with `check serves` must keep the original
 /// cluster, duration, repairs and bursts, because the check could fail without them even on a correct store.
+/// Slow machines need their timeout, and must not spread to further members.
 fn is_fair(plan: &Plan, original: &Plan) -> bool {
     fn kept(plan: &Plan) -> impl Iterator<Item = &Action> {
         plan.steps.iter().map(|step| &step.action).filter(|action| {
@@ -227,7 +228,6 @@ fn is_fair(plan: &Plan, original: &Plan) -> bool {
         })
     }
     let (own, was) = (&plan.cluster, &original.cluster);
-    // Slow machines need their timeouts, and must not spread to further members.
     let is_harsher = !own.speeds.is_default()
         && (own.election_timeout < was.election_timeout
             || own.speeds.slow_members != was.speeds.slow_members);

@@ -67,7 +67,7 @@ impl Accidents {
             }
             let missing: Vec<_> = due.difference(&serving).collect();
             let is_late = !missing.is_empty() && now >= asked_from + limit;
-            if is_late && !self.waits_for_operator(plan, &missing).await {
+            if is_late && !self.waits_for_operator(plan, &missing, now - limit / 2).await {
                 let message = format!(
                     "the members {missing:?} do not serve, although a quorum has been intact and \
                      connected for {}",
@@ -90,8 +90,8 @@ impl Accidents {
     }
 
     /// A changed value is left to the operator if no repair may replace it, or if the members cannot tell it from the
-    /// true one. An alarm must then say so, or the error of each `missing` member.
-    async fn waits_for_operator(&self, plan: &Plan, missing: &[&usize]) -> bool {
+    /// true one. An alarm must then say so, or an error of each `missing` member after `since`.
+    async fn waits_for_operator(&self, plan: &Plan, missing: &[&usize], since: Duration) -> bool {
         let has_wrong_values = self.members.all().any(|it| !self.ledger.lock().has_true_values(it));
         let is_undecidable = {
             let ledger = self.ledger.lock();
@@ -103,16 +103,16 @@ impl Accidents {
         let may_repair = plan.cluster.self_repair && plan.cluster.corruption_checks.is_zero();
         // As in etcd, `InitialCorruptCheck` stops a member at any difference, even if its own data is right.
         let are_stopped = !plan.cluster.self_repair
-            && missing.iter().all(|member| self.has_stopped_at_difference(**member));
+            && missing.iter().all(|member| self.has_stopped_at_difference(**member, since));
         has_wrong_values
             && (is_undecidable || !may_repair)
             && (are_stopped || self.is_alarm_shown().await)
     }
 
-    /// Whether the member is down or starting, and its last error came from its initial check.
-    fn has_stopped_at_difference(&self, member: usize) -> bool {
+    /// Whether the member is down or starting, and its initial check has failed after `since`.
+    fn has_stopped_at_difference(&self, member: usize, since: Duration) -> bool {
         let records = self.members.records();
-        let mut own = records.iter().rev().filter(|record| record.member == member);
+        let mut own = records.iter().rev().filter(|it| it.member == member && it.time >= since);
         let verdict = own.find_map(|record| match &record.observation {
             Observation::Failed { reason } => Some(reason.contains("data inconsistency")),
             _ => None,
