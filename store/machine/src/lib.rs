@@ -10,6 +10,7 @@
 
 mod alarm;
 mod auth;
+mod changes;
 mod check;
 mod cluster;
 mod command;
@@ -38,6 +39,7 @@ pub use alarm::{Alarm, AlarmCommand, AlarmKind};
 pub use auth::{
     Auth, AuthCommand, AuthRejection, Permission, PermissionKind, Requester, Role, User,
 };
+pub use changes::Changes;
 pub use check::Fingerprint;
 pub use cluster::{ClusterCommand, Version, VersionError};
 pub use command::{

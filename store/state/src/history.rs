@@ -7,7 +7,7 @@ use detcd_budget::Account;
 use detcd_machine::{Event, EventKind, KeyValue, Revision, Row};
 use detcd_runtime::Runtime;
 use detcd_storage::Frozen;
-use detcd_watch::{Batch, FrozenValues, History, HistoryError, Previous, Step};
+use detcd_watch::{Batch, FrozenValues, History, HistoryError, KeyRange, Previous, Step};
 use futures_util::future::BoxFuture;
 
 use super::State;
@@ -63,6 +63,22 @@ impl<R: Runtime> History for StateHistory<R> {
         (self.on_read)();
         let state = self.state.clone();
         Box::pin(async move { state.bounded_events(from, to, revisions_max, bytes_max).await })
+    }
+
+    fn events_in<'a>(
+        &'a self,
+        ranges: &'a [KeyRange],
+        from: i64,
+        to: i64,
+        revisions_max: usize,
+        bytes_max: usize,
+    ) -> BoxFuture<'a, Result<Option<(usize, Batch)>, HistoryError>> {
+        Box::pin(self.state.events_in(
+            ranges,
+            (from, to),
+            (revisions_max, bytes_max),
+            &self.on_read,
+        ))
     }
 
     fn previous(
@@ -127,7 +143,7 @@ fn values(rows: BTreeMap<Revision, Row>) -> Previous {
 }
 
 /// A member stops when its storage fails.
-fn stopped(_: detcd_storage::Error) -> HistoryError {
+pub(super) fn stopped(_: detcd_storage::Error) -> HistoryError {
     HistoryError::Stopped
 }
 
@@ -192,7 +208,7 @@ impl<R: Runtime> State<R> {
         Ok(Some(Batch { revisions, through }))
     }
 
-    fn uncompacted(&self, from: i64) -> Result<(), HistoryError> {
+    pub(super) fn uncompacted(&self, from: i64) -> Result<(), HistoryError> {
         let compact_revision = self.with_machine(|machine| machine.compact_revision());
         if from < compact_revision {
             return Err(HistoryError::Compacted { compact_revision });
@@ -228,7 +244,7 @@ impl<R: Runtime> State<R> {
         Ok(rows.first().map(|(revision, _)| revision.main))
     }
 
-    fn rebuild(&self, rows: Vec<(Revision, Row)>) -> Vec<(i64, Vec<Event>)> {
+    pub(super) fn rebuild(&self, rows: Vec<(Revision, Row)>) -> Vec<(i64, Vec<Event>)> {
         let mut revisions: Vec<(i64, Vec<Event>)> = Vec::new();
         self.with_machine(|machine| {
             for (revision, row) in rows {

@@ -15,6 +15,7 @@ mod generation;
 mod hash;
 mod history;
 mod history_usage;
+mod indexed_events;
 mod key_values;
 mod lineage;
 mod lists;

@@ -1,9 +1,13 @@
 //! Lets the lagging watchers of a stream catch up from the history.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
+
+use detcd_machine::Event;
 
 use super::history::Batch;
 use super::queue::{Delivery, Lagging};
+use super::range::KeyRange;
 use super::subscription::Subscription;
 
 /// A range of revisions to read from the history, including both ends.
@@ -13,6 +17,22 @@ pub struct Reading {
     pub watch_id: i64,
     pub from: i64,
     pub to: i64,
+}
+
+/// The watchers for which a batch has all events.
+#[derive(Debug)]
+pub(super) enum Scope {
+    AllKeys,
+    Ranges(BTreeSet<KeyRange>),
+}
+
+impl Scope {
+    fn covers(&self, range: &KeyRange) -> bool {
+        match self {
+            Self::AllKeys => true,
+            Self::Ranges(ranges) => ranges.contains(range),
+        }
+    }
 }
 
 impl Subscription {
@@ -33,12 +53,23 @@ impl Subscription {
         None
     }
 
+    /// The distinct ranges of the watchers that can share a reading, in the order of their turns.
+    pub(super) fn ranges_near(&self, Reading { watch_id, from, .. }: Reading) -> Vec<KeyRange> {
+        let (limits, mut known) = (self.hub.limits(), BTreeSet::new());
+        let is_near =
+            |next| usize::try_from(next - from).is_ok_and(|it| it < limits.batch_revisions_max);
+        let lagging = self.queue.lagging_from(watch_id, limits.batch_watchers_max);
+        let ranges =
+            lagging.iter().filter(|it| is_near(it.next)).map(|it| &it.watcher.interest.range);
+        ranges.filter(|range| known.insert(*range)).cloned().collect()
+    }
+
     /// Serves further watchers from the last batch if the queue has room again, unless a compaction has reached it.
     fn feed_kept(&mut self) {
-        if let Some((reading, batch)) = self.kept.take_if(|_| self.queue.has_room())
+        if let Some((reading, batch, scope)) = self.kept.take_if(|_| self.queue.has_room())
             && reading.from >= self.hub.history().compact_revision()
         {
-            self.feed(Reading { to: self.hub.revision(), ..reading }, batch);
+            self.feed_within(Reading { to: self.hub.revision(), ..reading }, batch, scope);
         }
     }
 
@@ -60,6 +91,10 @@ impl Subscription {
     /// and `queue_bytes_max` bytes. The watcher for which the batch was read comes first, so that at least this watcher
     /// advances. If the bytes do not suffice for all watchers, the batch is kept for the others.
     pub fn feed(&mut self, reading: Reading, batch: Batch) {
+        self.feed_within(reading, batch, Scope::AllKeys);
+    }
+
+    pub(super) fn feed_within(&mut self, reading: Reading, batch: Batch, scope: Scope) {
         let Reading { watch_id, from, to } = reading;
         let through = batch.through;
         assert!(from <= through, "a reading from {from} covers only up to {through}");
@@ -67,12 +102,14 @@ impl Subscription {
         let is_sorted = batch.revisions.is_sorted_by_key(|(revision, _)| revision);
         assert!(is_sorted, "the events from {from} to {through} are out of order");
         let limits = self.hub.limits();
-        let mut bytes = 0;
+        let (events, mut bytes) = (EventsByKey::new(&batch), 0);
         let mut caught_up = Vec::new();
         // Watchers that share this batch use up their turns, until one needs another batch.
         let mut is_in_turn = self.turn == watch_id.wrapping_add(1);
         for lagging in self.queue.lagging_from(watch_id, limits.batch_watchers_max) {
-            if !(from..=through).contains(&lagging.next) {
+            if !(from..=through).contains(&lagging.next)
+                || !scope.covers(&lagging.watcher.interest.range)
+            {
                 is_in_turn = false;
                 continue;
             }
@@ -80,10 +117,11 @@ impl Subscription {
                 self.turn = lagging.watcher.id.watch.wrapping_add(1);
             }
             if bytes >= limits.queue_bytes_max {
-                self.kept = Some((Reading { watch_id: lagging.watcher.id.watch, from, to }, batch));
+                self.kept =
+                    Some((Reading { watch_id: lagging.watcher.id.watch, from, to }, batch, scope));
                 break;
             }
-            let delivery = select(&batch, &lagging, to);
+            let delivery = events.select(&lagging, to);
             bytes += delivery.as_ref().map_or(0, Delivery::bytes);
             caught_up.push((Lagging { next: through + 1, ..lagging }, delivery));
         }
@@ -92,14 +130,28 @@ impl Subscription {
     }
 }
 
-/// Selects the events for a watcher. As in etcd, one delivery contains all revisions of the batch.
-fn select(batch: &Batch, lagging: &Lagging, revision: i64) -> Option<Delivery> {
-    let watcher = Arc::clone(&lagging.watcher);
-    let unseen = batch.revisions.iter().filter(|(revision, _)| *revision >= lagging.next);
-    let events: Vec<_> = unseen
-        .flat_map(|(_, events)| events)
-        .filter(|event| watcher.wants(event))
-        .cloned()
-        .collect();
-    (!events.is_empty()).then_some(Delivery { watcher, revision, events })
+/// The events of a batch, each with its position and its revision. A watcher finds its own without a look at the others.
+struct EventsByKey<'a>(Vec<(usize, (i64, &'a Event))>);
+
+impl<'a> EventsByKey<'a> {
+    fn new(batch: &'a Batch) -> Self {
+        let events =
+            batch.revisions.iter().flat_map(|(at, events)| events.iter().map(|it| (*at, it)));
+        let mut events = Vec::from_iter(events.enumerate());
+        events.sort_by_key(|(_, (_, event))| &event.kv.key);
+        Self(events)
+    }
+
+    /// As in etcd, one delivery contains all revisions of the batch.
+    fn select(&self, Lagging { watcher, next }: &Lagging, revision: i64) -> Option<Delivery> {
+        let range = &watcher.interest.range;
+        let later = &self.0[self.0.partition_point(|(_, (_, it))| it.kv.key < range.start())..];
+        let inside = &later[..later.partition_point(|(_, (_, it))| range.contains(&it.kv.key))];
+        let unseen =
+            inside.iter().filter(|(_, (at, it))| at >= next && watcher.wants_kind(it.kind));
+        let mut unseen = Vec::from_iter(unseen);
+        unseen.sort_unstable_by_key(|(position, _)| *position);
+        let events = Vec::from_iter(unseen.iter().map(|(_, (_, event))| (*event).clone()));
+        (!events.is_empty()).then(|| Delivery { watcher: Arc::clone(watcher), revision, events })
+    }
 }

@@ -7,6 +7,8 @@ use detcd_machine::{Event, KeyValue, Revision};
 use futures_util::future::{BoxFuture, ready};
 use futures_util::{FutureExt, TryFutureExt};
 
+use super::range::KeyRange;
+
 /// Previous values of changed keys, by the revision that wrote them.
 pub type Previous = BTreeMap<Revision, Arc<KeyValue>>;
 
@@ -52,6 +54,19 @@ pub trait History: Send + Sync + 'static {
         bytes_max: usize,
     ) -> BoxFuture<'static, Result<Option<Batch>, HistoryError>> {
         self.events(from, to, revisions_max, bytes_max).map_ok(Some).boxed()
+    }
+
+    /// Like [`Self::bounded_events`], but the batch is complete only for the first `ranges`. Also returns their number,
+    /// which is at least one. `None` means that the caller should read the events of all keys.
+    fn events_in<'a>(
+        &'a self,
+        _ranges: &'a [KeyRange],
+        _from: i64,
+        _to: i64,
+        _revisions_max: usize,
+        _bytes_max: usize,
+    ) -> BoxFuture<'a, Result<Option<(usize, Batch)>, HistoryError>> {
+        ready(Ok(None)).boxed()
     }
 
     /// One step of [`Self::previous`].

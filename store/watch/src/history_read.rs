@@ -5,10 +5,11 @@ use std::time::Duration;
 use detcd_budget::{Account, Charge, Reason};
 use detcd_runtime::Runtime;
 
-use super::catch_up::Reading;
+use super::catch_up::{Reading, Scope};
 use super::history::{Batch, HistoryError};
 use super::hub::Hub;
 use super::queue::memory_of;
+use super::range::KeyRange;
 
 /// The number of revisions whose previous values are measured together.
 const MEASURED_REVISIONS: usize = 8;
@@ -20,16 +21,17 @@ const SMALL_REVISION_BYTES: u64 = 2 << 20;
 const RECHECK: Duration = Duration::from_millis(100);
 
 pub(super) enum Read {
-    Batch(Batch, Charge),
+    Batch(Batch, Scope, Charge),
     /// The first revision is larger than this many bytes, which is all that the free memory allows.
     Exceeds(usize),
 }
 
-/// `exceeded` is the result of an earlier read from the same revision.
+/// The read serves at least the first of the `ranges`. `exceeded` is the result of an earlier read from the same revision.
 pub(super) async fn read<R: Runtime>(
     hub: Hub,
     account: Account,
     Reading { from, to, .. }: Reading,
+    mut ranges: Vec<KeyRange>,
     exceeded: Option<usize>,
     wants_previous: bool,
 ) -> Result<Read, HistoryError> {
@@ -42,7 +44,11 @@ pub(super) async fn read<R: Runtime>(
     let (history, revisions, bytes) =
         (hub.history(), limits.batch_revisions_max, limits.batch_bytes_max);
     let turn = account.stream_turn(bytes).await;
-    let (mut batch, _turn) = match history.bounded_events(from, to, revisions, bytes).await? {
+    let (batch, scope) = match history.events_in(&ranges, from, to, revisions, bytes).await? {
+        Some((count, batch)) => (Some(batch), Scope::Ranges(ranges.drain(..count).collect())),
+        None => (history.bounded_events(from, to, revisions, bytes).await?, Scope::AllKeys),
+    };
+    let (mut batch, _turn) = match batch {
         Some(batch) => (batch, turn),
         None => {
             drop(turn);
@@ -63,7 +69,7 @@ pub(super) async fn read<R: Runtime>(
     }
     let events = batch.revisions.iter().flat_map(|(_, events)| events);
     let charge = account.events(events.map(|event| memory_of(&event.kv)).sum());
-    Ok(Read::Batch(batch, charge))
+    Ok(Read::Batch(batch, scope, charge))
 }
 
 /// A revision cannot be split, so it may exceed the budget, but not the memory.

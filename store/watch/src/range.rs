@@ -32,7 +32,7 @@ impl Span {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KeyRange {
     Key(Bytes),
     Span(Span),
@@ -61,6 +61,12 @@ impl KeyRange {
             Self::Key(key) => (key, Bytes::new()),
             Self::Span(Span { start, end: End::Before(end) }) => (start, end),
             Self::Span(Span { start, end: End::Unbounded }) => (start, Bytes::from_static(&[0])),
+        }
+    }
+
+    pub(super) fn start(&self) -> &[u8] {
+        match self {
+            Self::Key(start) | Self::Span(Span { start, .. }) => start,
         }
     }
 

@@ -257,6 +257,7 @@ impl<R: Runtime> Session<R> {
             hub,
             account,
             reading,
+            self.subscription.ranges_near(reading),
             exceeded,
             self.wants_previous,
         ));
@@ -269,8 +270,8 @@ impl<R: Runtime> Session<R> {
             Ok(history_read::Read::Exceeds(bytes)) => {
                 self.oversized.insert(reading.from, bytes);
             }
-            Ok(history_read::Read::Batch(batch, charge)) => {
-                self.subscription.feed(reading, batch);
+            Ok(history_read::Read::Batch(batch, scope, charge)) => {
+                self.subscription.feed_within(reading, batch, scope);
                 self.kept = charge;
             }
             Err(HistoryError::Compacted { compact_revision }) => {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use detcd_api::Error;
 
-use super::catch_up::Reading;
+use super::catch_up::{Reading, Scope};
 use super::history::Batch;
 use super::hub::{Hub, Permit, Promise};
 use super::queue::{Output, Queue};
@@ -33,7 +33,7 @@ pub struct Subscription {
     /// The id at which the round-robin search for the next lagging watcher starts.
     pub(super) turn: i64,
     /// A batch that filled the queue before all watchers had it. The reading names the next watcher that needs it.
-    pub(super) kept: Option<(Reading, Batch)>,
+    pub(super) kept: Option<(Reading, Batch, Scope)>,
     /// The client would resume no watcher before this revision.
     pub(super) earliest_start: i64,
     /// Whether a requested progress notification is deferred because a watcher lags.

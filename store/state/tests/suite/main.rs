@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a failed test panics")]
 
 mod hash;
+mod indexed_events;
 mod member;
 mod overtaken_reads;
 mod replacement;

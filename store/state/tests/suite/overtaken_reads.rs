@@ -8,7 +8,7 @@ use std::time::Duration;
 use detcd_machine::*;
 use detcd_runtime::tokio::TokioRuntime;
 use detcd_state::StateHistory;
-use detcd_watch::History;
+use detcd_watch::{History, KeyRange};
 use openraft_rt::AsyncRuntime;
 
 use crate::member::Member;
@@ -44,6 +44,14 @@ impl Member {
                 let events = StateHistory::new(self.state.clone()).events(2, 9, 99, 1 << 20);
                 return format!("{:?}", events.await);
             }
+            "indexed events" => {
+                let history = StateHistory::new(self.state.clone());
+                let ranges = Vec::from_iter(KeyRange::from_wire(b"a", b"z"));
+                return match history.events_in(&ranges, 2, 9, 99, 1 << 20).await.transpose() {
+                    Some(found) => format!("{:?}", found.map(|(_, batch)| batch)),
+                    None => format!("{:?}", history.events(2, 9, 99, 1 << 20).await),
+                };
+            }
             "transaction" => {
                 let txn = Txn { success: vec![TxnOp::Range(range)], ..Txn::default() };
                 return format!("{:?}", self.state.read_txn(&txn).await);
@@ -66,7 +74,8 @@ impl Member {
 async fn a_read_that_is_overtaken_at_any_step_answers_from_the_earlier_or_the_later_state() {
     let (earlier, later) = (Member::with_history().await, Member::with_history().await);
     later.overwrite_and_compact().await;
-    for kind in ["range", "old range", "keys", "sorted range", "transaction", "hash", "events"] {
+    let ranges = ["range", "old range", "keys", "sorted range"];
+    for kind in ranges.into_iter().chain(["transaction", "hash", "events", "indexed events"]) {
         let possible = [earlier.read(kind).await, later.read(kind).await];
         for attempt in 2.. {
             let (member, mut steps) = (Member::with_history().await, 0);
@@ -79,8 +88,8 @@ async fn a_read_that_is_overtaken_at_any_step_answers_from_the_earlier_or_the_la
                 answer => Poll::Ready(answer),
             });
             if early.await.is_ready() {
-                // These two only wait for another thread, which may already have finished.
-                let may_be_ready = matches!(kind, "transaction" | "events");
+                // These only wait for another thread, which may already have finished.
+                let may_be_ready = matches!(kind, "transaction" | "events" | "indexed events");
                 assert!(attempt > 3 || may_be_ready, "{kind} never lets other tasks run");
                 break;
             }

@@ -133,6 +133,18 @@ impl History {
         }
     }
 
+    /// The puts and deletions at and after the main revision `from`, in ascending order.
+    pub(crate) fn rows_from(&self, from: i64) -> impl Iterator<Item = Revision> {
+        let ended = self.closed().partition_point(|closed| closed.deleted.main < from);
+        let closed = self.closed()[ended..].iter();
+        closed
+            .flat_map(move |closed| {
+                closed.generation.puts_from(from).iter().chain([&closed.deleted])
+            })
+            .chain(self.open.iter().flat_map(move |open| open.puts_from(from)))
+            .copied()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.closed().is_empty() && self.open.is_none()
     }
@@ -168,6 +180,11 @@ impl Generation {
             version: self.dropped + position + 1,
             lease: None,
         }
+    }
+
+    fn puts_from(&self, from: i64) -> &[Revision] {
+        let puts = self.puts.as_slice();
+        &puts[puts.partition_point(|put| put.main < from)..]
     }
 
     /// Position of the newest put at or before `bound`.
