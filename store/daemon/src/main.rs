@@ -56,7 +56,7 @@ use self::signals::{EndSignal, STOP_LIMIT};
 /// Uses mimalloc, because after a large read glibc's allocator keeps most of the freed memory
 /// instead of returning it to the operating system.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: detcd_allocator::MiMalloc = detcd_allocator::MiMalloc;
 
 type Running = (daemon::Member, Guard, Option<AuditLog>);
 

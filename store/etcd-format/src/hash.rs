@@ -4,6 +4,7 @@
 use std::iter::Peekable;
 use std::vec;
 
+use crc_fast::{CrcAlgorithm, Digest};
 use detcd_machine::{Revision, RowRef};
 
 use super::{RowKey, encode_row};
@@ -16,7 +17,7 @@ const BATCH_BYTES: usize = 12 << 10;
 pub struct RowHasher {
     compact_revision: i64,
     kept: Peekable<vec::IntoIter<Revision>>,
-    crc: u32,
+    crc: Digest,
     buffer: Vec<u8>,
 }
 
@@ -24,7 +25,12 @@ impl RowHasher {
     /// A row at or before `compact_revision` is hashed only if its revision is in `kept`, which must be sorted.
     pub fn new(compact_revision: i64, kept: Vec<Revision>) -> Self {
         let kept = kept.into_iter().peekable();
-        Self { compact_revision, kept, crc: crc32c::crc32c(b"key"), buffer: Vec::new() }
+        Self {
+            compact_revision,
+            kept,
+            crc: Digest::new(CrcAlgorithm::Crc32Iscsi),
+            buffer: b"key".to_vec(),
+        }
     }
 
     pub fn take(&mut self, revision: Revision, row: RowRef<'_>) {
@@ -36,12 +42,14 @@ impl RowHasher {
         RowKey::of(revision, row).encode(&mut self.buffer);
         encode_row(row, &mut self.buffer);
         if self.buffer.len() >= BATCH_BYTES {
-            self.crc = self.finish();
+            self.crc.update(&self.buffer);
             self.buffer.clear();
         }
     }
 
     pub fn finish(&self) -> u32 {
-        crc32c::crc32c_append(self.crc, &self.buffer)
+        let mut crc = self.crc;
+        crc.update(&self.buffer);
+        crc.finalize() as u32
     }
 }

@@ -1,5 +1,6 @@
 //! The numbers and byte strings of stored formats. A number takes seven bits of each byte, lowest bits first.
 
+use crc_fast::crc32_iscsi;
 use detcd_machine::Revision;
 
 pub(super) trait Output {
@@ -83,12 +84,12 @@ impl<'a> Input<'a> {
 
 /// Appends the CRC32C of `out[start..]`.
 pub(super) fn append_crc(out: &mut Vec<u8>, start: usize) {
-    let crc = crc32c::crc32c(&out[start..]);
+    let crc = crc32_iscsi(&out[start..]);
     out.extend_from_slice(&crc.to_le_bytes());
 }
 
 /// The bytes before the CRC32C; `None` if that checksum is wrong.
 pub(super) fn strip_crc(bytes: &[u8]) -> Option<&[u8]> {
     let (content, crc) = bytes.split_last_chunk()?;
-    (crc32c::crc32c(content) == u32::from_le_bytes(*crc)).then_some(content)
+    (crc32_iscsi(content) == u32::from_le_bytes(*crc)).then_some(content)
 }

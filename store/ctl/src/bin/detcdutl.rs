@@ -10,7 +10,7 @@ use detcd_ctl::{output, progress};
 
 /// glibc's allocator is slow with the millions of small allocations of a large snapshot's index.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: detcd_allocator::MiMalloc = detcd_allocator::MiMalloc;
 
 fn main() -> ExitCode {
     let mut given = std::env::args_os();

@@ -1,0 +1,35 @@
+//! Compiles mimalloc without its large pages.
+//!
+//! By default, mimalloc keeps buffers of 84 to 512 KiB in pages of 4 MiB. One live buffer keeps such a page resident, so
+//! a member's memory would grow with each burst of large requests. Only a C macro turns that off, and
+//! `libmimalloc-sys` has no feature for it. So this script compiles that package's source again. The linker meets this
+//! copy first and takes all of it, so it needs nothing of the other.
+
+use std::error::Error;
+use std::path::PathBuf;
+use std::{env, fs};
+
+const LARGE_PAGES: &str = "MI_ENABLE_LARGE_PAGES";
+
+#[expect(clippy::disallowed_methods, reason = "a build script runs outside the member")]
+fn main() -> Result<(), Box<dyn Error>> {
+    let headers = PathBuf::from(env::var("DEP_MIMALLOC_INCLUDE_DIR")?);
+    if !fs::read_to_string(headers.join("mimalloc/types.h"))?.contains(LARGE_PAGES) {
+        return Err(format!("this mimalloc has no {LARGE_PAGES}; build with --locked").into());
+    }
+    cc::Build::new()
+        .file(headers.join("../src/static.c"))
+        .include(&headers)
+        .define(LARGE_PAGES, "0")
+        // Huge pages of the kernel raise the resident memory too.
+        .define("MI_NO_THP", "1")
+        // The settings of `libmimalloc-sys`.
+        .define("MI_DEBUG", "0")
+        .define("MI_BUILD_RELEASE", None)
+        .define("NDEBUG", None)
+        .flag_if_supported("-ftls-model=initial-exec")
+        .flag_if_supported("-Wno-error=date-time")
+        .link_lib_modifier("+whole-archive")
+        .try_compile("mimalloc-small-pages")?;
+    Ok(())
+}
