@@ -249,22 +249,24 @@ impl Config {
     pub fn client_memory_bytes<R: Runtime>(&self) -> usize {
         match self.memory_budget_bytes {
             0 => memory_limit::<R>() / 2,
-            budget => budget - self.sizes.row_cache_bytes.min(budget / 2),
+            budget => budget - self.fitted_sizes::<R>().row_cache_bytes.min(budget / 2),
         }
     }
 
-    /// Shrinks the default caches, queues and segments to fit a small memory limit.
+    /// Shrinks the default caches, queues and segments to fit the memory limit and the memory budget.
     pub fn fitted_sizes<R: Runtime>(&self) -> Sizes {
-        let fit = |size: fn(&Sizes) -> usize, parts: usize| match size(&self.sizes) {
-            bytes if bytes == size(&Sizes::default()) => bytes.min(memory_limit::<R>() / parts),
+        let fit = |size: fn(&Sizes) -> usize, bytes_max: usize| match size(&self.sizes) {
+            bytes if bytes == size(&Sizes::default()) => bytes.min(bytes_max),
             chosen => chosen,
         };
+        let limit = memory_limit::<R>();
+        let budget = if self.memory_budget_bytes == 0 { limit } else { self.memory_budget_bytes };
         Sizes {
-            row_cache_bytes: fit(|it| it.row_cache_bytes, 8),
-            pending_bytes: fit(|it| it.pending_bytes, 8),
-            log_cache_bytes: fit(|it| it.log_cache_bytes, 32),
+            row_cache_bytes: fit(|it| it.row_cache_bytes, (limit / 8).min(budget / 2)),
+            pending_bytes: fit(|it| it.pending_bytes, limit / 8),
+            log_cache_bytes: fit(|it| it.log_cache_bytes, limit / 32),
             // A segment has eight times this size, and its keys are sorted in memory.
-            unsynced_bytes: fit(|it| it.unsynced_bytes, 256),
+            unsynced_bytes: fit(|it| it.unsynced_bytes, limit / 256),
             ..self.sizes
         }
     }

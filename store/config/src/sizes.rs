@@ -58,7 +58,8 @@ impl Default for Sizes {
             compaction_pause: Duration::from_millis(10),
             txn_attempts: 10,
             unsynced_bytes: 8 << 20,
-            row_cache_bytes: 48 << 20,
+            // A value equal to the default shrinks with the memory, so it is not one that operators often type.
+            row_cache_bytes: 1_000 << 20,
             page_cache_bytes: 8 << 20,
             log_cache_bytes: 8 << 20,
             flush_changes: 10_000,

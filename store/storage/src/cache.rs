@@ -1,12 +1,15 @@
 //! Caches rows that are likely to be read again.
 
+use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, VecDeque};
 
 use detcd_machine::{KeyValue, Revision, Row, RowRef};
 
 /// Estimated bytes that a row takes besides its key and value.
 pub(super) const ROW_OVERHEAD: usize = 96;
+
+/// An eviction takes the last of this many rows even if it was read, because the storage is locked meanwhile.
+const PASSED_ROWS_MAX: usize = 64;
 
 /// Estimated size of a row in bytes. Used to limit how much one scan returns and how much data waits for a commit.
 pub(super) fn row_size(row: RowRef<'_>) -> usize {
@@ -19,12 +22,10 @@ fn content_size(row: RowRef<'_>) -> usize {
 
 /// Estimated memory of a cached row in addition to its key and value:
 ///
-/// - its entry in the map, whose nodes are two thirds full on average
-/// - its entries in the ring
+/// - its entry in the map, whose nodes are half full after ordered insertions
 /// - its `KeyValue` with the two counters of the `Arc`
 /// - the three words that `Bytes` allocates for a buffer that the key and the value share
-const SLOT_BYTES: usize = (size_of::<Revision>() + size_of::<Slot>()) * 3 / 2
-    + 2 * size_of::<Revision>()
+const SLOT_BYTES: usize = (size_of::<Revision>() + size_of::<Slot>()) * 2
     + size_of::<KeyValue>()
     + 5 * size_of::<usize>();
 
@@ -38,9 +39,8 @@ fn slot_size(row: &Row) -> usize {
 #[derive(Debug)]
 pub(super) struct Cache {
     rows: BTreeMap<Revision, Slot>,
-    /// The revisions of the cached rows, in the order in which the clock hand passes them. May also contain removed
-    /// rows.
-    ring: VecDeque<Revision>,
+    /// The clock hand passes the rows in revision order, and continues here.
+    hand: Revision,
     bytes: usize,
     bytes_max: usize,
 }
@@ -53,7 +53,7 @@ struct Slot {
 
 impl Cache {
     pub(super) fn new(bytes_max: usize) -> Self {
-        Self { rows: BTreeMap::new(), ring: VecDeque::new(), bytes: 0, bytes_max }
+        Self { rows: BTreeMap::new(), hand: Revision::default(), bytes: 0, bytes_max }
     }
 
     pub(super) fn is_mostly_empty(&self) -> bool {
@@ -74,11 +74,9 @@ impl Cache {
         let Entry::Vacant(slot) = self.rows.entry(revision) else { return };
         self.bytes += size;
         slot.insert(Slot { row, touched: false });
-        self.ring.push_back(revision);
         while self.bytes > self.bytes_max {
-            self.advance();
+            self.evict();
         }
-        assert!(self.rows.len() <= self.ring.len(), "the clock hand misses a cached row");
         assert!(self.rows.len() * SLOT_BYTES <= self.bytes, "a cached row is not counted");
     }
 
@@ -86,25 +84,26 @@ impl Cache {
         let Some(slot) = self.rows.remove(&revision) else { return };
         self.bytes -= slot_size(&slot.row);
         assert!(!self.rows.is_empty() || self.bytes == 0, "an empty cache has no bytes");
-        // Removed rows leave stale entries in the ring until the clock hand reaches them. Drop them early if they
-        // become the majority.
-        if self.ring.len() > 2 * self.rows.len() + 64 {
-            self.ring.retain(|revision| self.rows.contains_key(revision));
+    }
+
+    /// Returns the rows as another cache, so that the caller can free them without a lock.
+    pub(super) fn take(&mut self) -> Self {
+        std::mem::replace(self, Self::new(self.bytes_max))
+    }
+
+    /// Advances the clock hand to a row that was not read recently, and evicts it.
+    fn evict(&mut self) {
+        let mut victim = None;
+        for (revision, slot) in self.rows.range_mut(self.hand..).take(PASSED_ROWS_MAX) {
+            victim = Some(*revision);
+            if !std::mem::take(&mut slot.touched) {
+                break;
+            }
         }
-    }
-
-    pub(super) fn clear(&mut self) {
-        *self = Self::new(self.bytes_max);
-    }
-
-    /// Advances the clock hand by one entry, and evicts that row unless it was read recently.
-    fn advance(&mut self) {
-        let revision = self.ring.pop_front().expect("every cached row is in the ring");
-        let Entry::Occupied(mut slot) = self.rows.entry(revision) else { return };
-        if std::mem::take(&mut slot.get_mut().touched) {
-            self.ring.push_back(revision);
-        } else {
-            self.bytes -= slot_size(&slot.remove().row);
+        // After the last row, the hand returns to the first.
+        self.hand = victim.unwrap_or_default();
+        if let Some(victim) = victim {
+            self.remove(victim);
         }
     }
 }
@@ -136,6 +135,17 @@ mod tests {
     }
 
     #[test]
+    fn an_eviction_passes_few_rows_even_if_all_were_read() {
+        let mut cache = Cache::new(1_000 * (SLOT_BYTES + 10));
+        for main in 1..=1_001 {
+            cache.insert(at(main), row(10));
+            assert!(cache.get(at(main)).is_some());
+        }
+        let passed = cache.rows.values().filter(|slot| !slot.touched).count();
+        assert_eq!((cache.rows.len(), passed), (1_000, PASSED_ROWS_MAX - 1));
+    }
+
+    #[test]
     fn the_cache_stays_within_its_limit_and_skips_oversized_rows() {
         let mut cache = Cache::new(10_000);
         for main in 0..5_000 {
@@ -144,7 +154,6 @@ mod tests {
                 cache.remove(at(main - 1));
             }
             assert!(cache.bytes <= 10_000);
-            assert!(cache.ring.len() <= 2 * cache.rows.len() + 66);
         }
         cache.insert(at(9_999), row(20_000));
         assert!(cache.get(at(9_999)).is_none());

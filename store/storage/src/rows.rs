@@ -118,10 +118,10 @@ impl Rows {
         from: Revision,
         to: Revision,
         mut full: impl FnMut(&Row) -> bool,
-    ) -> BTreeMap<Revision, Option<Row>> {
-        let mut found = BTreeMap::new();
+    ) -> Vec<(Revision, Option<Row>)> {
+        let mut found = Vec::new();
         for (revision, pending) in self.pending.range(from..to) {
-            found.insert(*revision, pending.row.clone());
+            found.push((*revision, pending.row.clone()));
             if pending.row.as_ref().is_some_and(&mut full) {
                 break;
             }
@@ -129,10 +129,10 @@ impl Rows {
         found
     }
 
-    /// Drops everything after a snapshot replaced the database.
-    pub(super) fn clear(&mut self) {
+    /// Drops everything after a snapshot replaced the database. Returns the old cache, which takes long to free.
+    pub(super) fn clear(&mut self) -> Cache {
         self.pending.clear();
-        self.cache.clear();
         self.epoch += 1;
+        self.cache.take()
     }
 }

@@ -89,10 +89,10 @@ fn visit<R: Runtime>(
         if revision >= range.end {
             return ControlFlow::Break(());
         }
-        while let Some((at, staged)) = pending.next_if(|(at, _)| **at < revision) {
+        while let Some((at, staged)) = pending.next_if(|(at, _)| *at < revision) {
             pass(*at, None, staged.as_ref())?;
         }
-        match pending.next_if(|(at, _)| **at == revision) {
+        match pending.next_if(|(at, _)| *at == revision) {
             Some((_, staged)) => pass(revision, None, staged.as_ref()),
             None => pass(revision, Some(stored), None),
         }

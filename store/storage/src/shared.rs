@@ -205,12 +205,13 @@ impl<R: Runtime> Shared<R> {
     pub(super) fn replace(&self, last_applied: LastApplied, status: Status) {
         self.bases.clear();
         let mut state = self.state();
-        state.rows.clear();
+        let cache = state.rows.clear();
         state.queue.clear();
         state.status.update(status);
         state.applied = Some(last_applied.position.index);
         let sequence = state.queue.sequence();
         state.advance(sequence, last_applied);
+        drop((state, cache));
     }
 
     /// Refuses a snapshot that is older than the applied state.
