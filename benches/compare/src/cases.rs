@@ -5,10 +5,10 @@ use std::fmt;
 use crate::failure::{Result, ensure};
 use crate::flags::CompareFlags;
 use crate::metric::Metric;
+use crate::swarm::{Call, List, Order, Resume};
 use crate::workloads::large_store::Step;
 use crate::workloads::production::Production;
 use crate::workloads::requests::{Request, Requests};
-use crate::workloads::sweep::{Admin, Leased, Read, Rpc, Watch, Write};
 
 #[derive(Debug)]
 pub(crate) struct Case {
@@ -35,7 +35,7 @@ pub(crate) enum Small {
     IdleOnOwnStreams,
     Failover,
     Production(Production),
-    Sweep(Rpc),
+    Sweep(Call),
 }
 
 /// `AtMost` and `AtLeast` limit the ratio detcd / etcd. `DetcdAtMost` limits detcd's own value.
@@ -74,11 +74,14 @@ const fn production(workload: Production) -> Workload {
     Workload::Small(Small::Production(workload))
 }
 
-const fn sweep(name: &'static str, title: &'static str, rpc: Rpc) -> Case {
+const fn sweep(name: &'static str, title: &'static str, call: Call) -> Case {
     let targets =
         &[(Metric::CpuPerThousand, Target::AtMost(1.0)), (Metric::PeakMb, Target::AtMost(1.0))];
-    case(name, title, 1, Workload::Small(Small::Sweep(rpc)), targets)
+    case(name, title, 1, Workload::Small(Small::Sweep(call)), targets)
 }
+
+const LIST: List = List { width: 100, ..List::GET };
+const FIRST: List = List { limit: 10, ..LIST };
 
 const NO_SLOW_PUT: (Metric, Target) = (Metric::LongestPutMs, Target::DetcdAtMost(250.0));
 
@@ -146,32 +149,34 @@ pub(crate) const CASES: &[Case] = {
             production(Production::NewMember), &[(Cpu, AtMost(0.3)), (Seconds, AtMost(0.3)), NO_SLOW_PUT]),
         case("idle-3", "3 idle members", 3,
             production(Production::Idle), &[(Cpu, AtMost(0.3))]),
-        sweep("rpc-get", "secured range of one key", Rpc::Read(Read::One)),
-        sweep("rpc-list", "secured range of 100 keys", Rpc::Read(Read::List)),
-        sweep("rpc-count", "secured count of 100 keys", Rpc::Read(Read::Count)),
-        sweep("rpc-keys", "secured range of 100 keys, keys only", Rpc::Read(Read::Keys)),
-        sweep("rpc-limit", "secured first 10 of 100 keys", Rpc::Read(Read::Limit)),
-        sweep("rpc-sort-key", "secured last 10 of 100 keys", Rpc::Read(Read::Descending)),
-        sweep("rpc-sort-value", "secured first 10 of 100 keys by value", Rpc::Read(Read::ByValue)),
-        sweep("rpc-old-revision", "secured 100 keys at an old revision", Rpc::Read(Read::OldRevision)),
-        sweep("rpc-put", "secured put", Rpc::Write(Write::Put)),
-        sweep("rpc-put-prev", "secured put with prev_kv", Rpc::Write(Write::PutPrevious)),
-        sweep("rpc-txn", "secured txn of a comparison and a put", Rpc::Write(Write::Txn)),
-        sweep("rpc-delete", "secured delete of one key", Rpc::Write(Write::Delete)),
-        sweep("rpc-delete-prev", "secured delete of 10 keys with prev_kv", Rpc::Write(Write::DeletePrevious)),
-        sweep("rpc-lease-grant", "secured lease grant", Rpc::Leased(Leased::Grant)),
-        sweep("rpc-lease-revoke", "secured lease revoke", Rpc::Leased(Leased::Revoke)),
-        sweep("rpc-keep-alive", "secured lease keep-alive", Rpc::Leased(Leased::KeepAlive)),
-        sweep("rpc-lease-ttl", "secured lease time to live, with keys", Rpc::Leased(Leased::TimeToLive)),
-        sweep("rpc-lease-list", "secured list of 500 leases", Rpc::Leased(Leased::List)),
-        sweep("rpc-lock", "secured lock, read and unlock", Rpc::Leased(Leased::Lock)),
-        sweep("rpc-election", "secured campaign, proclaim, leader and resign", Rpc::Leased(Leased::Election)),
-        sweep("rpc-watch-create", "secured watch create and cancel", Rpc::Watch(Watch::Create)),
-        sweep("rpc-watch-catch-up", "secured watch of 1,000 past events with prev_kv", Rpc::Watch(Watch::CatchUp)),
-        sweep("rpc-member-list", "secured member list", Rpc::Admin(Admin::MemberList)),
-        sweep("rpc-status", "secured status", Rpc::Admin(Admin::Status)),
-        sweep("rpc-hash", "secured hash of the database", Rpc::Admin(Admin::Hash)),
-        sweep("rpc-hash-kv", "secured hash of 5,000 keys", Rpc::Admin(Admin::HashKv)),
+        sweep("rpc-get", "secured range of one key", Call::List(List::GET)),
+        sweep("rpc-list", "secured range of 100 keys", Call::List(LIST)),
+        sweep("rpc-count", "secured count of 100 keys", Call::List(List { count_only: true, ..LIST })),
+        sweep("rpc-keys", "secured range of 100 keys, keys only", Call::List(List { keys_only: true, ..LIST })),
+        sweep("rpc-limit", "secured first 10 of 100 keys", Call::List(FIRST)),
+        sweep("rpc-sort-key", "secured last 10 of 100 keys", Call::List(List { order: Order::Descending, ..FIRST })),
+        sweep("rpc-sort-value", "secured first 10 of 100 keys by value",
+            Call::List(List { order: Order::Value, ..FIRST })),
+        sweep("rpc-old-revision", "secured 100 keys at an old revision", Call::List(List { is_old: true, ..LIST })),
+        sweep("rpc-put", "secured put", Call::Put { prev_kv: false }),
+        sweep("rpc-put-prev", "secured put with prev_kv", Call::Put { prev_kv: true }),
+        sweep("rpc-txn", "secured txn of a comparison and a put", Call::Txn { compares: 1, reads: 0, puts: 1 }),
+        sweep("rpc-delete", "secured put and delete of one key", Call::Delete { keys: 1, prev_kv: false }),
+        sweep("rpc-delete-prev", "secured put and delete of 10 keys with prev_kv", Call::Delete { keys: 10, prev_kv: true }),
+        sweep("rpc-lease-grant", "secured lease grant", Call::Grant),
+        sweep("rpc-lease-revoke", "secured lease grant, put and revoke", Call::Revoke),
+        sweep("rpc-keep-alive", "secured lease keep-alive", Call::KeepAlive),
+        sweep("rpc-lease-ttl", "secured lease time to live", Call::TimeToLive),
+        sweep("rpc-lease-list", "secured list of 500 leases", Call::Leases),
+        sweep("rpc-lock", "secured grant, lock, read and unlock", Call::Lock),
+        sweep("rpc-election", "secured grant, campaign, proclaim, leader and resign", Call::Election),
+        sweep("rpc-watch-create", "secured watch create and cancel", Call::Watch),
+        sweep("rpc-watch-catch-up", "secured watch of 1,000 past events with prev_kv",
+            Call::Resume(Resume { watchers: 1, width: 500, prev_kv: true })),
+        sweep("rpc-member-list", "secured member list", Call::MemberList),
+        sweep("rpc-status", "secured status", Call::Status),
+        sweep("rpc-hash", "secured hash of the database", Call::Hash),
+        sweep("rpc-hash-kv", "secured hash of 5,000 keys", Call::HashKv),
         case("load", "load", 1, Large(Step::Load), &[
             (Seconds, AtMost(0.5)), (PeakMb, AtMost(0.6)), (DiskMb, AtMost(1.0)), (Metric::WriteCallsMb, AtMost(1.0)),
         ]),

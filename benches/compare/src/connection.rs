@@ -85,6 +85,10 @@ impl Connection {
         Ok(Self { token: Some(token.parse()?), ..self })
     }
 
+    pub(crate) fn with_token_of(self, other: &Self) -> Self {
+        Self { token: other.token.clone(), ..self }
+    }
+
     /// Returns a connection for each client. Ten clients share a connection, and the connections are spread over the
     /// endpoints.
     pub(crate) async fn for_clients(endpoints: &[String], clients: usize) -> Result<Vec<Self>> {

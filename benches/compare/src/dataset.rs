@@ -53,9 +53,19 @@ impl Dataset {
 
     pub(crate) fn of_pods(keys: u64, value_bytes: u32, seed: u64) -> Self {
         let random = Self::new("/registry/pods/", keys, value_bytes, seed);
-        let mut pool = Vec::from(random.pool);
-        pool.chunks_mut(random.value_bytes).for_each(pods::shape_value);
-        Self { pool: pool.into(), has_pods: true, ..random }
+        Self { has_pods: true, ..random.shaped(pods::shape_value) }
+    }
+
+    /// Changes each value.
+    pub(crate) fn shaped(self, shape: fn(&mut [u8])) -> Self {
+        let mut pool = Vec::from(self.pool);
+        pool.chunks_mut(self.value_bytes).for_each(shape);
+        Self { pool: pool.into(), ..self }
+    }
+
+    /// The inverse of [`Self::key`], except for pods.
+    pub(crate) fn number_of(&self, key: &[u8]) -> Option<u64> {
+        str::from_utf8(key.strip_prefix(self.prefix.as_bytes())?).ok()?.parse().ok()
     }
 
     pub(crate) fn key(&self, number: u64) -> Bytes {
@@ -78,7 +88,7 @@ impl Dataset {
         self.pool.slice_ref(self.borrowed_value(number))
     }
 
-    fn borrowed_value(&self, number: u64) -> &[u8] {
+    pub(crate) fn borrowed_value(&self, number: u64) -> &[u8] {
         &self.pool[number as usize * self.value_bytes % self.pool.len()..][..self.value_bytes]
     }
 

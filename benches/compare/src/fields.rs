@@ -11,15 +11,18 @@ use crate::failure::Result;
 pub(crate) mod tag {
     pub(crate) const KV_KEY: u32 = 1;
     pub(crate) const KV_MOD_REVISION: u32 = 3;
+    pub(crate) const KV_VERSION: u32 = 4;
     pub(crate) const KV_VALUE: u32 = 5;
     pub(crate) const RANGE_KVS: u32 = 2;
     pub(crate) const RANGE_MORE: u32 = 3;
+    pub(crate) const RANGE_COUNT: u32 = 4;
     pub(crate) const STREAM_RANGE: u32 = 1;
     pub(crate) const WATCH_ID: u32 = 2;
     pub(crate) const WATCH_CREATED: u32 = 3;
     pub(crate) const WATCH_CANCELED: u32 = 4;
     pub(crate) const WATCH_EVENTS: u32 = 11;
     pub(crate) const EVENT_KV: u32 = 2;
+    pub(crate) const EVENT_PREV_KV: u32 = 3;
 }
 
 /// An absent field has the default value, as in protobuf.

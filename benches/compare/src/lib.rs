@@ -11,6 +11,7 @@ mod connection;
 mod cpu_clock;
 mod dataset;
 mod disk_use;
+mod empty_server;
 pub mod endpoint;
 pub mod failure;
 mod fields;
@@ -27,6 +28,7 @@ mod results;
 mod rounds;
 mod setup;
 mod startup;
+mod swarm;
 #[cfg(test)]
 mod tests;
 mod users;
@@ -34,4 +36,6 @@ mod watch_stream;
 mod workloads;
 
 pub use self::command::Command;
+pub use self::empty_server::EmptyServer;
 pub use self::flags::{CompareFlags, ReportFlags};
+pub use self::swarm::Swarm;

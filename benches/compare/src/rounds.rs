@@ -22,7 +22,7 @@ const KEY_VALUE_OVERHEAD: u64 = 90;
 /// Passes progress and results to `print`. Fails if a case is rejected, but not if a target is missed.
 pub(crate) fn run(flags: &CompareFlags, print: &dyn Fn(&str)) -> Result<()> {
     let cases = cases::select(flags)?;
-    let setup = Setup::read(flags)?;
+    let setup = Setup::read(&flags.detcd, flags.etcd.as_deref())?;
     let mut programs = vec![Program { name: "detcd", path: std::path::absolute(&flags.detcd)? }];
     if let Some(path) = &flags.etcd {
         programs.push(Program { name: "etcd", path: std::path::absolute(path)? });
@@ -64,7 +64,7 @@ fn check_requirements(case: &Case, flags: &CompareFlags, programs: &[Program]) -
 }
 
 /// The command for the report. Absolute paths are replaced with `PATH`, because reports are published.
-fn command_line() -> String {
+pub(crate) fn command_line() -> String {
     let arguments = std::env::args_os().skip(1).map(|argument| {
         let argument = argument.to_string_lossy();
         match argument.split_once('/') {
@@ -78,7 +78,7 @@ fn command_line() -> String {
 }
 
 /// Drops `work` on SIGINT or SIGTERM, which stops its servers and removes their data.
-async fn until_signal(work: impl Future<Output = Result<()>>) -> Result<()> {
+pub(crate) async fn until_signal(work: impl Future<Output = Result<()>>) -> Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
     tokio::select! {
@@ -90,9 +90,9 @@ async fn until_signal(work: impl Future<Output = Result<()>>) -> Result<()> {
     Err("interrupted; the completed rounds are saved".into())
 }
 
-async fn limited<T>(flags: &CompareFlags, work: impl Future<Output = Result<T>>) -> Result<T> {
-    let result = tokio::time::timeout(Duration::from_secs(flags.time_limit), Box::pin(work)).await;
-    result.map_err(|_| format!("no result within the --time-limit of {} s", flags.time_limit))?
+pub(crate) async fn limited<T>(seconds: u64, work: impl Future<Output = Result<T>>) -> Result<T> {
+    let result = tokio::time::timeout(Duration::from_secs(seconds), Box::pin(work)).await;
+    result.map_err(|_| format!("no result within the --time-limit of {seconds} s"))?
 }
 
 /// The indexes of the servers in the order of a round. The order alternates, so that a gradual change of the
@@ -147,7 +147,7 @@ impl Rounds<'_> {
         for round in 0..flags.rounds {
             for server in order(round, self.programs.len()) {
                 let (program, cluster) = (&self.programs[server], &mut clusters[server]);
-                let sample = limited(flags, async {
+                let sample = limited(flags.time_limit, async {
                     let is_new = cluster.is_none();
                     let servers = match cluster.take() {
                         Some(servers) => servers,
@@ -195,12 +195,12 @@ impl Rounds<'_> {
     async fn run_large(&mut self, program: &Program, round: u64) -> Result<()> {
         let (flags, mut pending) = (self.flags, self.large_steps());
         while !pending.is_empty() {
-            let mut store = limited(flags, LargeStore::start(program, flags)).await?;
+            let mut store = limited(flags.time_limit, LargeStore::start(program, flags)).await?;
             let (steps, mut unverified) = (plan(&pending), Vec::new());
             for (position, &(name, step)) in steps.iter().enumerate() {
                 let next = steps.get(position + 1).map(|(_, next)| *next);
                 (self.print)(&format!("round {}, {}: {name}\n", round + 1, program.name));
-                match limited(flags, store.run(step, next)).await {
+                match limited(flags.time_limit, store.run(step, next)).await {
                     Ok(sample) if step.is_verified_by(next) => unverified.push((step, sample)),
                     Ok(sample) => {
                         for (done, sample) in unverified.drain(..).chain([(step, sample)]) {

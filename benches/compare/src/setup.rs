@@ -7,7 +7,6 @@ use std::process::Command;
 use serde::{Deserialize, Serialize};
 
 use crate::failure::{Result, ensure, in_file};
-use crate::flags::CompareFlags;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Setup {
@@ -17,10 +16,10 @@ pub(crate) struct Setup {
 }
 
 impl Setup {
-    pub(crate) fn read(flags: &CompareFlags) -> Result<Self> {
+    pub(crate) fn read(detcd: &Path, etcd: Option<&Path>) -> Result<Self> {
         Ok(Self {
-            detcd: binary(&flags.detcd).map_err(|error| format!("--detcd: {error}"))?,
-            etcd: match &flags.etcd {
+            detcd: binary(detcd).map_err(|error| format!("--detcd: {error}"))?,
+            etcd: match etcd {
                 Some(path) => binary(path).map_err(|error| format!("--etcd: {error}"))?,
                 None => "none".into(),
             },

@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use detcd_api::etcdserverpb::{RangeRequest, WatchCreateRequest};
 use detcd_embed::Member;
-use detcd_node::runtime::tokio::DirectoryDisk;
+use detcd_runtime::tasks::Tasks;
+use detcd_runtime::tokio::DirectoryDisk;
 
 use crate::connection::Connection;
 use crate::dataset::Dataset;
+use crate::empty_server;
 use crate::endpoint::load::{self, End, Error, Load, Work};
 use crate::endpoint::watchers::{self, Watchers};
 use crate::failure::Result;
@@ -92,4 +94,12 @@ async fn a_load_that_cannot_be_is_refused() {
     let crowded = Load { keys: 100_000, ..load(Work::Put) };
     let refused = load::run(&crowded, &["127.0.0.1:1".to_owned()], &[]).await;
     assert!(matches!(refused, Err(Error::KeysDoNotFit { .. })), "{refused:?}");
+}
+
+#[tokio::test]
+async fn the_empty_server_answers_a_load_of_puts() {
+    let tasks = Tasks::default();
+    let endpoints = [empty_server::listen(0, &tasks).await.unwrap()];
+    let measured = load::run(&load(Work::Put), &endpoints, &[]).await.unwrap();
+    assert_eq!((measured.latencies.count(), measured.failures), (30, 0));
 }

@@ -14,6 +14,8 @@ pub(crate) const ROOT: &str = "root";
 /// May read and write the keys from `a` to `z`. Unlike root's requests, its requests need a check of permissions.
 pub(crate) const USER: &str = "user";
 const PASSWORD: &str = "password";
+/// Logins are not measured, so they should take little time.
+pub(crate) const CHEAP_PASSWORDS_FLAG: &str = "--bcrypt-cost=4";
 
 pub(crate) async fn enable_auth(servers: &Servers) -> Result<()> {
     let admin = Connection::to_first(servers).await?;
@@ -42,13 +44,16 @@ pub(crate) async fn log_in(
     name: &str,
     clients: usize,
 ) -> Result<Vec<Connection>> {
-    let request = AuthenticateRequest { name: name.into(), password: PASSWORD.into() };
     let mut connections = Vec::new();
     for _ in 0..clients.div_ceil(CLIENTS_PER_CONNECTION) {
-        let connection = Connection::to_first(servers).await?;
-        let response: AuthenticateResponse =
-            connection.unary(method!("Auth/Authenticate"), &request).await?;
-        connections.push(connection.with_token(&response.token)?);
+        connections.push(log_in_on(Connection::to_first(servers).await?, name).await?);
     }
     Ok(connections.into_iter().cycle().take(clients).collect())
+}
+
+pub(crate) async fn log_in_on(connection: Connection, name: &str) -> Result<Connection> {
+    let request = AuthenticateRequest { name: name.into(), password: PASSWORD.into() };
+    let AuthenticateResponse { token, .. } =
+        connection.unary(method!("Auth/Authenticate"), &request).await?;
+    connection.with_token(&token)
 }

@@ -30,6 +30,7 @@ struct Cli {
 enum Command {
     #[command(flatten)]
     Comparison(benches_compare::Command),
+    Swarm(benches_compare::Swarm),
     /// Counts the instructions of the hot paths under callgrind, and fails if one rose by more than 5%.
     Instructions(InstructionsFlags),
     /// Runs one hot path; "instructions" starts this command under callgrind.
@@ -114,6 +115,7 @@ fn main() -> ExitCode {
     let print = |text: &str| print!("{text}");
     match Cli::parse().command {
         Command::Comparison(command) => return exit_code(command.run(&print)),
+        Command::Swarm(swarm) => return exit_code(swarm.run(&print)),
         Command::Endpoint(command) => return command.run(&print),
         Command::Instructions(flags) => {
             return exit_code(instructions::run(&flags.baseline, flags.renew, &print));

@@ -10,11 +10,11 @@ use crate::dataset::Dataset;
 use crate::failure::{Result, ensure};
 use crate::generator::generate;
 
-pub(super) fn id(number: u64) -> i64 {
+pub(crate) fn id(number: u64) -> i64 {
     number as i64 + 1
 }
 
-pub(super) async fn grant(client: &Connection, id: i64, ttl: i64) -> Result<()> {
+pub(crate) async fn grant(client: &Connection, id: i64, ttl: i64) -> Result<()> {
     let lease: LeaseGrantResponse =
         client.unary(method!("Lease/LeaseGrant"), &LeaseGrantRequest { id, ttl }).await?;
     ensure!((lease.id, lease.ttl) == (id, ttl), "the lease {id} was not granted as requested");
@@ -37,7 +37,7 @@ pub(super) async fn write(client: &Connection, data: &Dataset, ttl: i64) -> Resu
     .map(drop)
 }
 
-pub(super) async fn renew(call: &mut Call, id: i64, ttl: i64) -> Result<()> {
+pub(crate) async fn renew(call: &mut Call, id: i64, ttl: i64) -> Result<()> {
     call.send(&LeaseKeepAliveRequest { id })?;
     let renewed: LeaseKeepAliveResponse = call.receive().await?;
     ensure!((renewed.id, renewed.ttl) == (id, ttl), "a lease was not renewed");

@@ -4,11 +4,11 @@ mod failover;
 mod kubernetes;
 pub(super) mod large_store;
 mod lease_expiry;
-mod leases;
+pub(super) mod leases;
 mod new_member;
 pub(super) mod production;
 pub(super) mod requests;
-pub(super) mod sweep;
+mod sweep;
 mod watchers;
 
 use self::production::Production;
@@ -19,9 +19,7 @@ use crate::flags::CompareFlags;
 use crate::metric::Sample;
 use crate::process::{Program, Servers};
 use crate::startup;
-
-/// Logins are not measured, so they should take little time.
-const CHEAP_PASSWORDS_FLAG: &str = "--bcrypt-cost=4";
+use crate::users::CHEAP_PASSWORDS_FLAG;
 
 impl Small {
     /// Whether a round would distort the next round on the same cluster. A server reuses the memory of earlier
@@ -42,9 +40,11 @@ impl Small {
         members: usize,
         flags: &CompareFlags,
     ) -> Result<Servers> {
+        if let Self::Sweep(call) = self {
+            return sweep::plan(call, flags).start(program, &flags.folder).await;
+        }
         let servers = Servers::new(program, members, &flags.folder)?;
         let servers = match self {
-            Self::Sweep(_) => servers.with_mutual_tls()?.with_flag(CHEAP_PASSWORDS_FLAG),
             Self::Production(Production::Connections) => servers.with_mutual_tls()?,
             Self::Production(Production::TokenReads) => {
                 let tokens = rs256_flag(servers.folder())?;
@@ -77,7 +77,7 @@ impl Small {
         match self {
             Self::Requests(requests) => requests.run(servers, flags, round).await,
             Self::Production(production) => production.run(servers, flags, round).await,
-            Self::Sweep(rpc) => rpc.run(servers, flags).await,
+            Self::Sweep(call) => sweep::run(call, servers, flags).await,
             Self::Kubernetes => kubernetes::run(servers, flags, round).await,
             Self::FanOut => watchers::fan_out(servers, flags).await,
             Self::CatchUp => watchers::catch_up(servers, flags).await,
