@@ -34,7 +34,11 @@ impl Operation<'_> {
         match list.order {
             Order::Key => {}
             Order::Descending => request.set_sort_order(SortOrder::Descend),
-            Order::Value => request.set_sort_target(SortTarget::Value),
+            Order::Value => {
+                request.set_sort_target(SortTarget::Value);
+                // Without an order, etcd applies the limit before it sorts.
+                request.set_sort_order(SortOrder::Ascend);
+            }
         }
         let response = self.connection.range_encoded(&request).await?;
         self.check_list(list, first..first + width, &response)
