@@ -31,7 +31,7 @@ impl Schedule {
     pub(crate) fn parse(text: &str, members: usize) -> Parsed<Self> {
         let scope = Scope { names: &BTreeSet::new(), founders: members, numbers: members };
         let mut actions = Vec::new();
-        for (number, line) in (1..).zip(text.lines().map(old_syntax::translate)) {
+        for (number, line) in (1..).zip(scenario_language::lines(text).map(old_syntax::translate)) {
             let mut line = Cursor::new(number, &line).with_span_max(WEEK);
             if line.peek().is_some() {
                 line.expect("at")?;

@@ -93,7 +93,7 @@ pub(crate) fn parse(text: &str, settings: &Settings, seed: u64) -> Result<Script
     let header_lines = cluster.lines().count();
     let (mut programs, mut lines, mut errors) = (Vec::new(), Vec::new(), Vec::new());
     let (mut clients, mut promises) = (Vec::new(), Vec::new());
-    for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
+    for (number, line) in (1..).zip(scenario_language::lines(text).map(str::trim)) {
         match parse_line(number, line, settings, &lines, seed) {
             Ok(Line::Program(step)) => programs.push(step),
             Ok(Line::Client(step)) => clients.push(step),

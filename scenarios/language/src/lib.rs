@@ -7,6 +7,7 @@
 mod cursor;
 mod error;
 mod harm;
+mod lines;
 mod link_fault;
 mod named;
 mod scope;
@@ -16,6 +17,7 @@ mod span;
 pub use self::cursor::Cursor;
 pub use self::error::{ParseError, ParseErrors, Parsed, suggestion};
 pub use self::harm::Harm;
+pub use self::lines::lines;
 pub use self::link_fault::{Degradation, LinkFault, LinkFaultKind};
 pub use self::scope::{MEMBERS_MAX, Scope, selection_words};
 pub use self::selection::{Amount, LinkEnd, Pool, Split, Who};

@@ -66,7 +66,7 @@ pub fn find(name: &str) -> Result<Planner, UnknownScenario> {
         return Ok(planner);
     }
     let path = Path::new(name);
-    if path.extension().is_none_or(|extension| extension != "txt") {
+    if !path.is_file() && path.extension().is_none_or(|it| !it.eq_ignore_ascii_case("txt")) {
         let meant = suggestion(name, scripted()?.iter().map(Planner::name).chain([swarm::NAME]));
         return Err(UnknownScenario::Name { name: name.to_owned(), meant });
     }
@@ -91,5 +91,14 @@ mod tests {
         assert_eq!(error, "unknown scenario `no-such-thing`; `cargo sim -- list` names them all");
         let error = find("no/such/thing.txt").expect_err("there is none").to_string();
         assert!(error.starts_with("cannot read `no/such/thing.txt`: "), "{error}");
+    }
+
+    #[test]
+    fn a_script_may_have_any_file_name_and_any_line_ends() {
+        let path = std::env::temp_dir().join(format!("script-{}.TXT", std::process::id()));
+        std::fs::write(&path, "# A kill.\rmembers 3\rat 1s kill 1\r").unwrap();
+        let plan = find(path.to_str().unwrap()).unwrap().plan(0);
+        std::fs::remove_file(path).unwrap();
+        assert_eq!((plan.about.as_str(), plan.steps.len()), ("A kill.", 1));
     }
 }

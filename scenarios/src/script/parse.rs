@@ -32,7 +32,6 @@ const SYNONYMS: [(&str, &[&str]); 5] = [
 
 /// Parses a script into a plan with this name.
 pub fn parse(name: &str, text: &str) -> Result<Plan, ParseErrors> {
-    let text = text.trim_start_matches('\u{feff}');
     let mut parser = Parser {
         plan: Plan {
             name: name.to_owned(),
@@ -48,7 +47,7 @@ pub fn parse(name: &str, text: &str) -> Result<Plan, ParseErrors> {
         lines: Vec::new(),
     };
     let (mut errors, mut are_settings_valid) = (Vec::new(), true);
-    for (index, line) in text.lines().enumerate() {
+    for (index, line) in scenario_language::lines(text).enumerate() {
         let mut cursor = Cursor::new(index + 1, line);
         if let Some(first) = cursor.peek()
             && let Err(error) = parser.line(&mut cursor).and_then(|()| cursor.end())
@@ -78,7 +77,8 @@ pub fn parse(name: &str, text: &str) -> Result<Plan, ParseErrors> {
 
 /// Returns the script's description, which consists of the comment lines at its top.
 fn about(text: &str) -> String {
-    let comments = text.trim_start().lines().map_while(|line| line.trim().strip_prefix('#'));
+    let lines = scenario_language::lines(text).map(str::trim).skip_while(|line| line.is_empty());
+    let comments = lines.map_while(|line| line.strip_prefix('#'));
     comments.map(str::trim).collect::<Vec<_>>().join(" ").trim().to_owned()
 }
 

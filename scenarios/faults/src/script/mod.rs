@@ -40,9 +40,8 @@ impl Script {
         }
         let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
         let text = text.ok_or("the encoding is not UTF-8; save the file as UTF-8")?;
-        let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
         let mut script = Self::default();
-        for (number, line) in (1..).zip(text.split(['\n', '\r'])) {
+        for (number, line) in (1..).zip(scenario_language::lines(&text)) {
             if let Err(error) = script.add(number, line) {
                 script.errors.push(error);
             }
