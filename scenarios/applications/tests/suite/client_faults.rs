@@ -219,6 +219,38 @@ fn a_retry_must_not_apply_a_write_twice() {
     });
 }
 
+/// Applies `update` to a key in a loop of compare-and-swap. The `marker` makes the loop safe.
+async fn swap(client: Client, update: fn(&str) -> String, marker: Option<&'static str>) -> Outcome {
+    loop {
+        let read = client.kv().range(RangeRequest::key("/n")).await?.into_inner().kvs;
+        let old = read.into_iter().next().unwrap_or_default();
+        let mut txn = TxnRequest {
+            compare: vec![Compare::modified_at("/n", old.mod_revision)],
+            success: vec![PutRequest::new("/n", update(str::from_utf8(&old.value)?)).into()],
+            failure: vec![],
+        };
+        txn.compare.extend(marker.map(|key| Compare::created_at(key, 0)));
+        txn.success.extend(marker.map(|key| PutRequest::new(key, "").into()));
+        if client.kv().txn(txn).await.is_ok() {
+            return Ok(());
+        }
+    }
+}
+
+#[test]
+fn a_compare_and_swap_must_not_be_applied_twice() {
+    let script = "on first txn lose-reply";
+    finds("repeated-write", script, |client, has_bug| {
+        let add = |old: &str| (old.parse().unwrap_or(0) + 5).to_string();
+        swap(client, add, (!has_bug).then_some("/done/1"))
+    });
+    finds("repeated-write", script, |client, has_bug| {
+        let append = |old: &str| format!("{old},job 7").trim_start_matches(',').to_owned();
+        let insert = |_: &str| "job 7".to_owned();
+        swap(client, if has_bug { append } else { insert }, None)
+    });
+}
+
 #[test]
 fn retries_need_pauses() {
     for script in ["on first put fail-call with timeout for 5s", "on first put no-space for 5s"] {

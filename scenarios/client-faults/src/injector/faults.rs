@@ -19,7 +19,7 @@ use crate::{ClientFault, Upstream};
 const PATIENCE: Duration = Duration::from_secs(3);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// A compaction affects a watcher only if the store has moved on. Writes to this key stand for other clients.
-const SCRATCH_KEY: &str = "~detcd-faults";
+pub(super) const SCRATCH_KEY: &str = "~detcd-faults";
 
 impl Injector {
     /// `admin` must reach the cluster as root, and must bypass this injector.
@@ -98,7 +98,7 @@ pub(super) async fn compact(admin: &Upstream) -> Outcome<i64> {
     }
 }
 
-async fn ask<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> Outcome<T> {
+pub(super) async fn ask<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> Outcome<T> {
     match timeout(PATIENCE, call).await {
         Ok(answer) => answer.map(Response::into_inner).map_err(|it| it.message().to_owned()),
         Err(_) => Err("the cluster did not answer".to_owned()),

@@ -4,11 +4,13 @@ mod faults;
 mod keep_alives;
 mod recovery;
 mod steps;
+mod traffic;
 mod unary;
 mod watches;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use http::{Request, Response};
@@ -47,6 +49,10 @@ struct State {
     keep_alive_faults: usize,
     held_keep_alives: u64,
     no_space_faults: usize,
+    /// Whether the steps still wait for a condition.
+    faults_are_held: bool,
+    /// The time on the run's clock from which the times of steps count.
+    faults_from: Duration,
     faults_are_over: bool,
 }
 

@@ -8,9 +8,11 @@ use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
-use super::Injector;
+use super::{Injector, State};
 use crate::call::Call;
-use crate::{Filter, Trigger};
+use crate::{Condition, Filter, Trigger};
+
+const CONDITION_POLL: Duration = Duration::from_millis(10);
 
 /// The error says why a fault had no effect.
 pub type Outcome<T = ()> = Result<T, String>;
@@ -52,6 +54,12 @@ pub(super) struct Armed {
 pub(super) enum Phase {
     Request,
     Reply,
+}
+
+impl State {
+    fn has_begun(&self) -> bool {
+        self.monitor.journal.has_started() && !self.faults_are_held
+    }
 }
 
 impl Injector {
@@ -99,9 +107,30 @@ impl Injector {
         })
     }
 
-    /// Waits until the clock runs and shows `time`.
+    /// Holds back all steps at once. Their times and their calls count from the moment at which the returned future sees
+    /// that `condition` holds.
+    pub fn hold_until(&self, condition: Condition) -> BoxFuture<'static, ()> {
+        self.state().faults_are_held = true;
+        let this = self.clone();
+        Box::pin(async move {
+            while this.monitor(|it| it.check(&condition).is_err()) {
+                sleep(CONDITION_POLL).await;
+            }
+            this.change(|state| {
+                (state.faults_are_held, state.faults_from) = (false, state.monitor.journal.now());
+            });
+        })
+    }
+
+    /// Whether the clock runs, and no condition holds the steps back.
+    pub fn has_begun(&self) -> bool {
+        self.state().has_begun()
+    }
+
+    /// Waits until the steps of `time` are due.
     pub async fn sleep_until(&self, time: Duration) {
-        self.until(|state| state.monitor.journal.has_started()).await;
+        self.until(State::has_begun).await;
+        let time = time.saturating_add(self.state().faults_from);
         let remaining = time.saturating_sub(self.monitor(|it| it.journal.now()));
         if !remaining.is_zero() {
             sleep(remaining).await;
@@ -113,7 +142,7 @@ impl Injector {
         self.change(|state| state.faults_are_over = true);
     }
 
-    async fn deadline(&self, limit: Option<Duration>) {
+    pub(super) async fn deadline(&self, limit: Option<Duration>) {
         tokio::select! {
             biased;
             () = self.until(|state| state.faults_are_over) => {}
@@ -137,6 +166,9 @@ impl Injector {
 
     /// Fires the triggers of this call, and waits until their faults have begun.
     pub(super) async fn fire(&self, phase: Phase, call: &Call) {
+        if !self.has_begun() {
+            return;
+        }
         let is_due = |it: &mut Armed| {
             let counts = it.phase == phase && it.filter.matches(call);
             it.remaining = it.remaining.saturating_sub(counts.into());

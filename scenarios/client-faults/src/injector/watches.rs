@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
-use detcd_api::etcdserverpb::{WatchCancelRequest, WatchRequest, WatchResponse};
+use detcd_api::etcdserverpb::{ResponseHeader, WatchCancelRequest, WatchRequest, WatchResponse};
 use futures_util::stream::{self, StreamExt};
 use http::{Request, Response};
 use tokio::sync::mpsc;
@@ -26,6 +26,8 @@ pub(super) struct Control {
     ends: Ends,
     stalls: usize,
     is_reset: bool,
+    /// The checks consider the stream ended, so no further response may reach the client.
+    is_disconnected: bool,
     /// The compact revision for each watcher that the member has been asked to cancel.
     cancelled: BTreeMap<i64, i64>,
     /// Adds requests to those of the client. It holds at most one for each watcher.
@@ -89,7 +91,8 @@ impl Injector {
     /// assume that the clients have closed their watches.
     pub fn disconnect(&self, member: usize) {
         let State { watch_streams, monitor, .. } = &mut *self.state();
-        for (id, control) in watch_streams.iter().filter(|(_, it)| it.ends.member == member) {
+        for (id, control) in watch_streams.iter_mut().filter(|(_, it)| it.ends.member == member) {
+            control.is_disconnected = true;
             monitor.watch_stream_ended(control.ends, *id, Some("the connection broke"));
         }
     }
@@ -101,8 +104,14 @@ impl Injector {
         upstream: Upstream,
     ) -> Response<Body> {
         let (id, (requests, added)) = (self.state().new_id(), mpsc::unbounded_channel());
-        let control =
-            Control { ends, stalls: 0, is_reset: false, cancelled: BTreeMap::new(), requests };
+        let control = Control {
+            ends,
+            stalls: 0,
+            is_reset: false,
+            is_disconnected: false,
+            cancelled: BTreeMap::new(),
+            requests,
+        };
         self.state().watch_streams.insert(id, control);
         let requires_leader = CallError::requires_leader(request.headers());
         let reset_error = if requires_leader { Error::NoLeader } else { Error::Stopped };
@@ -164,8 +173,13 @@ impl Responses {
                 return Some(item);
             };
             let Some(response) = self.as_if_compacted(response) else { continue };
-            let created =
-                self.injector.monitor(|it| it.watch_answered(self.ends, self.id, &response));
+            let created = {
+                let State { watch_streams, monitor, .. } = &mut *self.injector.state();
+                if watch_streams[&self.id].is_disconnected {
+                    continue;
+                }
+                monitor.watch_answered(self.ends, self.id, &response)
+            };
             if let Some(range) = created {
                 self.injector.fire(Phase::Reply, &Call::Watch(range)).await;
             }
@@ -200,7 +214,9 @@ impl Responses {
         } else if response.canceled
             && let Some(compact_revision) = cancelled.remove(&response.watch_id)
         {
-            Some(WatchResponse { compact_revision, ..response })
+            // etcd leaves the revision of this header empty.
+            let header = response.header.map(|header| ResponseHeader { revision: 0, ..header });
+            Some(WatchResponse { header, compact_revision, ..response })
         } else {
             let id = response.watch_id;
             (id != ALL_WATCHERS && !cancelled.contains_key(&id)).then_some(response)

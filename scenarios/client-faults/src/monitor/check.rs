@@ -68,7 +68,7 @@ impl Check {
                 "Write in a transaction that compares the create revision of the lock's key."
             }
             Self::RepeatedWrite => {
-                "Choose the key before the first attempt, and compare its revision in a transaction."
+                "Choose an id before the first attempt, and write only if a key with that id is missing."
             }
             Self::NoBackoff => "Wait after each failure, and double the wait up to a limit.",
             Self::LeaseLeak => "Stop the keep-alives of a lease before you grant its replacement.",

@@ -6,12 +6,16 @@ use std::ops::{Bound, Range};
 use bytes::Bytes;
 use detcd_api::mvccpb::KeyValue;
 
+use crate::key_range::KeyRange;
+
 const CHANGES_MAX: usize = 200_000;
 
 pub(super) struct Change {
     pub(super) revision: i64,
     pub(super) key: Bytes,
     pub(super) is_delete: bool,
+    /// Whether a put has left the value as it was.
+    pub(super) keeps_value: bool,
 }
 
 #[derive(Default)]
@@ -35,6 +39,10 @@ impl Keys {
         from.map(|(_, kv)| kv).take_while(move |kv| kv.key.starts_with(prefix))
     }
 
+    pub(super) fn inside<'a>(&'a self, range: &'a KeyRange) -> impl Iterator<Item = &'a Bytes> {
+        self.live.range(range.key.clone()..).map(|(key, _)| key).take_while(|it| range.contains(it))
+    }
+
     pub(super) fn changes(&self, revisions: Range<i64>) -> impl Iterator<Item = &Change> {
         let first = self.changes.partition_point(|it| it.revision < revisions.start);
         self.changes.range(first..).take_while(move |it| it.revision < revisions.end)
@@ -47,7 +55,9 @@ impl Keys {
         if self.changes.len() == CHANGES_MAX {
             self.changes.pop_front();
         }
-        self.changes.push_back(Change { revision: self.revision, key: key.clone(), is_delete });
+        let keeps_value = !is_delete && self.get(&key).is_some_and(|old| old.value == kv.value);
+        let revision = self.revision;
+        self.changes.push_back(Change { revision, key: key.clone(), is_delete, keeps_value });
         if is_delete {
             return self.live.remove(&key);
         }

@@ -110,8 +110,10 @@ impl Leases {
         }
     }
 
-    pub(super) fn deleted(&mut self, key: &Bytes, now: Duration) {
+    /// Returns whether the client still wants the key.
+    pub(super) fn deleted(&mut self, key: &Bytes, now: Duration) -> bool {
         self.registrations.entry(key.clone()).and_modify(|it| it.deleted = Some(now));
+        self.registrations.get(key).is_some_and(|it| self.is_wanted(it))
     }
 
     fn is_wanted(&self, it: &Registration) -> bool {

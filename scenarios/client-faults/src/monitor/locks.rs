@@ -121,6 +121,10 @@ impl Locks {
         }
     }
 
+    pub(super) fn has_loss(&self) -> bool {
+        !self.losses.is_empty()
+    }
+
     pub(super) fn executed(&mut self, exchange: &Exchange, keys: &Keys, now: Duration) {
         let Some(reply) = exchange.reply.as_ref().filter(|_| !exchange.call.has_comparison())
         else {

@@ -8,11 +8,13 @@ mod locks;
 mod promises;
 mod repeats;
 mod retries;
+mod updates;
 mod watches;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use bytes::Bytes;
 use detcd_api::etcdserverpb::WatchResponse;
 use detcd_api::etcdserverpb::request_op::Request as Operation;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
@@ -38,6 +40,7 @@ pub(crate) struct Exchange {
     ends: Ends,
     began: Duration,
     pub(crate) call: Call,
+    swapped_value: Option<Bytes>,
     /// The answer of the cluster, which a fault may keep from the client.
     pub(crate) reply: Option<Reply>,
     /// The status that the client was sent. `None` if the call was cancelled or the member was killed.
@@ -47,10 +50,15 @@ pub(crate) struct Exchange {
 #[derive(Default)]
 struct Client {
     has_exited: bool,
+    has_lost_key: bool,
+    has_lost_lock: bool,
+    has_lost_reply: bool,
+    has_failed_call: bool,
     leases: leases::Leases,
     locks: locks::Locks,
     repeats: repeats::Repeats,
     retries: retries::Retries,
+    updates: updates::Updates,
     watches: watches::Watches,
 }
 
@@ -84,8 +92,9 @@ impl Monitor {
             is_promised |= self.promises.concern(&change.key);
             let Some(deleted) = self.keys.apply(change) else { continue };
             for client in self.clients.values_mut() {
-                client.leases.deleted(&deleted.key, now);
+                client.has_lost_key |= client.leases.deleted(&deleted.key, now);
                 client.locks.deleted(&deleted, &self.keys);
+                client.has_lost_lock |= client.locks.has_loss();
             }
         }
         if is_promised {
@@ -118,10 +127,13 @@ impl Monitor {
 
     /// The findings about calls that the clients have made.
     pub fn violations(&self) -> Vec<Finding> {
-        let of_clients = self
-            .clients
-            .values()
-            .flat_map(|it| [it.locks.finding(), it.repeats.finding(), it.retries.finding.clone()]);
+        let of_clients = self.clients.values().flat_map(|it| {
+            [
+                it.locks.finding(),
+                it.repeats.finding().or(it.updates.finding.clone()),
+                it.retries.finding.clone(),
+            ]
+        });
         self.enabled(of_clients.chain([self.promises.broken.clone()]).flatten())
     }
 
@@ -138,6 +150,35 @@ impl Monitor {
             ]
         });
         self.enabled(of_clients.flatten().chain(self.promises.unmet(keys, now)))
+    }
+
+    /// Each enabled check of calls, and whether a client has met the situation that it judges.
+    pub fn chances(&self) -> Vec<(Check, bool)> {
+        let any = |has_met: &dyn Fn(&Client) -> bool| self.clients.values().any(has_met);
+        let chances = [
+            (Check::LostKey, any(&|it| it.has_lost_key)),
+            (Check::LostWatch, any(&|it| it.watches.has_broken)),
+            (Check::WatchGap, any(&|it| it.watches.could_miss(&self.keys))),
+            (Check::UnfencedWrite, any(&|it| it.has_lost_lock)),
+            (Check::RepeatedWrite, any(&|it| it.has_lost_reply)),
+            (Check::NoBackoff, any(&|it| it.has_failed_call)),
+            (Check::LeaseLeak, any(&|it| it.has_lost_key)),
+            (Check::WatchLeak, any(&|it| it.watches.has_broken)),
+        ];
+        chances.into_iter().filter(|(check, _)| !self.ignored.contains(check)).collect()
+    }
+
+    /// A watched range that is no lock, and one of its keys. Consecutive turns give different ones.
+    pub(crate) fn watched(&self, turn: usize) -> Option<(KeyRange, Option<Bytes>)> {
+        const KEYS_MAX: usize = 16;
+        let ranges: BTreeSet<&KeyRange> = self
+            .running()
+            .flat_map(|it| it.watches.ranges().filter(|range| !it.locks.is_lock(&range.key)))
+            .collect();
+        let range = *ranges.iter().nth(turn.checked_rem(ranges.len())?)?;
+        let keys: Vec<_> = self.keys.inside(range).take(KEYS_MAX).collect();
+        let key = (turn / ranges.len()).checked_rem(keys.len()).map(|at| keys[at].clone());
+        Some((range.clone(), key))
     }
 
     pub(crate) fn is_settled(&self) -> bool {
@@ -173,7 +214,8 @@ impl Monitor {
         if call.is_serializable() {
             self.journal.serializable_reader = Some(ends.member);
         }
-        Exchange { ends, began, call, reply: None, result: None }
+        let swapped_value = updates::swapped_value(&call, &self.keys);
+        Exchange { ends, began, call, swapped_value, reply: None, result: None }
     }
 
     pub(crate) fn executed(&mut self, exchange: &Exchange) {
@@ -204,6 +246,10 @@ impl Monitor {
         let (result, tone) = exchange.describe_result();
         let client = self.clients.entry(ends.client).or_default();
         client.repeats.ended(exchange, &self.keys, now);
+        client.updates.ended(exchange, now);
+        client.has_lost_reply |=
+            exchange.call.is_write() && exchange.reply.is_some() && !exchange.is_confirmed();
+        client.has_failed_call |= matches!(exchange.result, Some(Err(_)));
         match &exchange.result {
             Some(Ok(())) => {
                 client.retries.succeeded(&request);
@@ -226,6 +272,7 @@ impl Monitor {
 
     pub(crate) fn stream_failed(&mut self, ends: Ends, request: &str, error: &str) {
         let (now, error) = (self.journal.now(), shown(error.as_bytes()));
+        self.client(ends).has_failed_call = true;
         self.client(ends).retries.failed(request, &error, now, now);
         self.journal.note(ends, request.to_owned(), error, Tone::Refused);
     }
@@ -287,6 +334,10 @@ impl Monitor {
 }
 
 impl Exchange {
+    fn is_confirmed(&self) -> bool {
+        matches!(self.result, Some(Ok(())))
+    }
+
     fn describe_result(&self) -> (String, Tone) {
         let effect = self.reply.as_ref().map(|reply| match &reply.granted {
             Some(lease) => format!("lease {:x}, TTL {} s", lease.id, lease.ttl),

@@ -16,7 +16,7 @@ use crate::call::as_put;
 use crate::key_range::{directory, shown};
 
 /// A later write of the same value is not taken for a retry.
-const RETRY_WINDOW: Duration = Duration::from_secs(10);
+pub(super) const RETRY_WINDOW: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 struct Value {
@@ -60,7 +60,7 @@ impl Repeats {
                 );
                 value.finding.get_or_insert(Box::new(Check::RepeatedWrite.finding(now, message)));
             }
-            if let Some(Ok(())) = exchange.result {
+            if exchange.is_confirmed() {
                 value.acknowledged = value.acknowledged.saturating_add(1);
             } else {
                 value.unknown =
@@ -82,7 +82,8 @@ fn harm(
     revision: i64,
     keys: &Keys,
 ) -> Option<String> {
-    let between = keys.changes(first.revision + 1..revision).find(|it| it.key == first.key);
+    let mut changes = keys.changes(first.revision + 1..revision);
+    let between = changes.find(|it| it.key == first.key && !it.keeps_value);
     if retry.key != first.key {
         // Values such as `true` are common in different keys.
         let looks_like_id = retry.value.len() >= 6 && retry.value.iter().any(u8::is_ascii_digit);

@@ -73,6 +73,9 @@ pub(super) struct Watches {
     /// events that the fault has held back.
     closed: BTreeMap<KeyRange, (Watcher, Moment)>,
     gaps: Vec<Gap>,
+    pub(super) has_broken: bool,
+    /// For each resumed watcher, its range and the revisions that it had not received.
+    outages: Vec<(KeyRange, Range<i64>)>,
     /// The highest revision at which the client has read each range.
     reads: BTreeMap<KeyRange, i64>,
 }
@@ -116,7 +119,7 @@ impl Watches {
                 created: now,
                 requested,
             };
-            self.resume(&mut watcher, now);
+            self.resume(&mut watcher, revision, now);
             self.streams.get_mut(&id)?.open.insert(response.watch_id, watcher);
             return Some((range, News::Created { start }));
         }
@@ -137,7 +140,7 @@ impl Watches {
     }
 
     /// Pairs a new watcher with a broken one. If several fit, the pair with the smallest gap is the most likely.
-    fn resume(&mut self, new: &mut Watcher, now: Duration) {
+    fn resume(&mut self, new: &mut Watcher, revision: i64, now: Duration) {
         let distance = |old: i64| (old < new.position, old.abs_diff(new.position));
         let fitting =
             self.broken.iter().enumerate().filter(|(_, it)| it.watcher.range == new.range);
@@ -155,6 +158,9 @@ impl Watches {
         };
         let old = self.broken.remove(index).watcher;
         new.created = old.created;
+        if self.outages.len() < INCIDENTS_MAX {
+            self.outages.push((old.range.clone(), old.position + 1..revision + 1));
+        }
         self.add_gap(old, new.position, now);
     }
 
@@ -166,6 +172,7 @@ impl Watches {
     }
 
     fn interrupt(&mut self, watcher: Watcher, cause: String, at: Duration) {
+        self.has_broken = true;
         if self.broken.len() < INCIDENTS_MAX {
             self.broken.push(Broken { watcher, at, cause });
         }
@@ -218,6 +225,19 @@ impl Watches {
         self.streams.values().flat_map(|stream| stream.open.values())
     }
 
+    /// The ranges of the open and the broken watchers.
+    pub(super) fn ranges(&self) -> impl Iterator<Item = &KeyRange> {
+        self.open().chain(self.broken.iter().map(|it| &it.watcher)).map(|it| &it.range)
+    }
+
+    /// Whether a key changed while its watcher was broken.
+    pub(super) fn could_miss(&self, keys: &Keys) -> bool {
+        let has_changed = |(range, revisions): &(KeyRange, Range<i64>)| {
+            keys.changes(revisions.clone()).any(|it| range.contains(&it.key))
+        };
+        self.outages.iter().any(has_changed)
+    }
+
     /// The waiters of locks and elections rightly drop their watches when they lose their sessions.
     pub(super) fn lost(&self, locks: &Locks) -> Option<Finding> {
         let is_lost = |range: &KeyRange| {
@@ -235,8 +255,9 @@ impl Watches {
     pub(super) fn gap(&self, keys: &Keys, locks: &Locks) -> Option<Finding> {
         self.gaps.iter().filter(|gap| !locks.is_lock(&gap.watcher.range.key)).find_map(|gap| {
             let Gap { watcher, revisions, checked, at } = gap;
-let changes = keys.changes(checked.get()..revisions.end);
-let missed = changes.inspect(|it| checked.set(it.revision)).find(|it| self.has_missed(watcher, it))?;
+            let changes = keys.changes(checked.get()..revisions.end);
+            let mut changes = changes.inspect(|it| checked.set(it.revision));
+            let missed = changes.find(|it| self.has_missed(watcher, it))?;
             let message = format!(
                 "the watch of {} ended at revision {} and resumed too late, so the program missed the {} of {} at revision {}",
                 watcher.range,
