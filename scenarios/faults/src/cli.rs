@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Parser, value_parser};
-use client_faults::{Check, Condition, Promise};
+use client_faults::{Check, Condition, Monitor, Promise};
 
 use crate::script::{self, Kind, Script};
 use crate::{Invalid, Result};
@@ -20,6 +20,16 @@ pub(crate) enum Cli {
     Run(Run),
     /// Runs one cluster until Ctrl-C, for manual tests
     Serve(Serve),
+    #[command(hide = true)]
+    Etcd(Etcd),
+}
+
+/// The arguments of the script `etcd`, which `run` writes.
+#[derive(Args)]
+pub(crate) struct Etcd {
+    pub(crate) folder: PathBuf,
+    #[arg(last = true)]
+    pub(crate) arguments: Vec<String>,
 }
 
 #[derive(Args)]
@@ -61,9 +71,21 @@ pub(crate) struct Run {
     /// The command does not exit by itself, so it gets SIGTERM after the checks
     #[arg(long)]
     pub(crate) service: bool,
-    /// The number of clusters and commands that run at once
-    #[arg(long, short, default_value_t = 1, value_parser = value_parser!(u8).range(1..=64))]
-    pub(crate) jobs: u8,
+    /// The number of clusters and commands that run at once [default: 1, or 8 for a service whose copies work side by side]
+    #[arg(long, short, value_parser = value_parser!(u8).range(1..=64))]
+    pub(crate) jobs: Option<u8>,
+    /// The port of the first member, such as 2379; the others take the next ports [default: free ports]
+    #[arg(long, value_parser = value_parser!(u16).range(1..=65_530))]
+    pub(crate) port: Option<u16>,
+    /// Holds the faults back until this condition holds, such as 'key /ready exists'
+    #[arg(long, value_name = "CONDITION", value_parser = condition)]
+    pub(crate) start_when: Option<Condition>,
+    /// Rewrites keys in watched ranges during the faults, so that a watch can miss events
+    #[arg(long)]
+    pub(crate) traffic: bool,
+    /// A shell command that verifies your own invariant after each run; it must exit with status 0
+    #[arg(long, value_name = "COMMAND")]
+    pub(crate) check: Option<String>,
     /// The kinds of random faults, or `all`, or `none` [default: all except restore-snapshot]
     #[arg(long, value_name = "KIND,...", value_delimiter = ',', conflicts_with = "script", value_parser = kind)]
     pub(crate) faults: Vec<&'static str>,
@@ -72,9 +94,9 @@ pub(crate) struct Run {
     /// The time that the command has to recover after the faults
     #[arg(long, default_value = "20s", value_parser = duration)]
     pub(crate) recovery: Duration,
-    /// The time that a run may take, besides --duration and --recovery
-    #[arg(long, default_value = "5m", value_parser = duration)]
-    pub(crate) timeout: Duration,
+    /// The time that a run may take, besides --duration and --recovery [default: three times the run without faults, or 5m]
+    #[arg(long, value_parser = duration)]
+    pub(crate) timeout: Option<Duration>,
     /// Continues with the other seeds after a failure
     #[arg(long)]
     pub(crate) keep_going: bool,
@@ -90,7 +112,7 @@ pub(crate) struct Run {
     /// Prints the output of the command
     #[arg(long, short)]
     pub(crate) verbose: bool,
-    /// The command; it finds the cluster in ETCD_ENDPOINTS and ETCDCTL_ENDPOINTS
+    /// The command; it finds the cluster in ETCD_ENDPOINTS and ETCDCTL_ENDPOINTS, or starts `etcd` from its PATH
     #[arg(last = true, required = true)]
     pub(crate) command: Vec<String>,
 }
@@ -122,6 +144,12 @@ pub(crate) struct Setup {
     pub(crate) ignored: Vec<Check>,
     pub(crate) port: Option<u16>,
     pub(crate) control_port: u16,
+}
+
+impl Setup {
+    pub(crate) fn monitor(&self) -> Monitor {
+        Monitor::new(&self.promises, &self.ignored)
+    }
 }
 
 impl Common {

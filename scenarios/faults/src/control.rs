@@ -96,8 +96,8 @@ impl Control {
 
     async fn inject(&self, FaultRequest { step }: FaultRequest) -> Answer {
         let Targets { injector, cluster, .. } = &self.targets;
-        let step = Step::parse(1, &step, cluster.endpoints().len(), self.seed)
-            .map_err(|it| invalid(it.reason))?;
+        let step =
+            Step::parse(1, &step, cluster.size(), self.seed).map_err(|it| invalid(it.reason))?;
         let permit = self.steps.clone().try_acquire_owned().map_err(|_| {
             (StatusCode::TOO_MANY_REQUESTS, format!("{STEPS_MAX} steps are still pending"))
         })?;

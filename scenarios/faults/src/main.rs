@@ -18,6 +18,7 @@ mod program;
 mod run;
 mod script;
 mod serve;
+mod stand_in;
 mod testbed;
 
 use std::collections::BTreeMap;
@@ -77,6 +78,7 @@ async fn execute(cli: Cli) -> Result<Verdict> {
     match cli {
         Cli::Run(options) => run::run(options, interrupt).await,
         Cli::Serve(options) => serve::serve(options, interrupt).await,
+        Cli::Etcd(options) => stand_in::stand_in(options, interrupt).await.map(|()| Verdict::Pass),
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use client_faults::{Injector, Monitor, Ongoing, Outcome, Trigger};
+use client_faults::{Injector, Ongoing, Outcome, Trigger};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tempfile::TempDir;
@@ -39,10 +39,9 @@ impl Testbed {
         let private = Permissions::from_mode(0o700);
         let folder =
             tempfile::Builder::new().prefix("detcd-faults-").permissions(private).tempdir()?;
-        let injector = Injector::new(Monitor::new(&setup.promises, &setup.ignored));
         let (cluster, mut variables) =
-            Cluster::start(setup, injector.clone(), folder.path()).await?;
-        let targets = Targets { injector, cluster, program: Arc::default() };
+            Cluster::start(setup, Injector::new(setup.monitor()), folder.path()).await?;
+        let targets = Targets::new(cluster, Arc::default());
         let control = Control::new(targets.clone(), seed);
         let address = control.listen(setup.control_port).await?;
         variables.insert("DETCD_FAULTS_URL", format!("http://{address}"));
@@ -69,6 +68,10 @@ fn make_removable(folder: &Path) {
 }
 
 impl Targets {
+    pub(crate) fn new(cluster: Arc<Cluster>, program: Arc<OnceLock<Arc<Processes>>>) -> Self {
+        Self { injector: cluster.injector().clone(), cluster, program }
+    }
+
     /// Arms `step` at once. The future completes when the fault has ended, at the time `limit` at the latest.
     pub(crate) fn run(&self, step: &Step, limit: Option<Duration>) -> BoxFuture<'static, Outcome> {
         let trigger = step.trigger.as_ref().unwrap_or(&Trigger::NOW);

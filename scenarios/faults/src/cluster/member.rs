@@ -1,6 +1,6 @@
 //! The parts of a member that survive its restarts: settings, port and disk.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex};
 
 use client_faults::Injector;
@@ -13,64 +13,76 @@ use super::disk::MemoryDisk;
 use super::network::PeerNetwork;
 use super::observer::Reporter;
 use super::process::{Launch, Process};
-use crate::cli::Setup;
-use crate::{Result, lock};
+use crate::{Invalid, Result, lock};
 
 const QUOTA_BYTES: i64 = 256 << 20;
 
 pub(super) struct Member {
+    /// The settings with which the cluster is founded.
     pub(super) config: Config,
+    /// The settings with which the member serves. `None` while the test suite has not started it, or has stopped it.
+    pub(super) serving: Mutex<Option<Config>>,
     pub(super) reporter: Arc<Reporter>,
     pub(super) disk: Mutex<Arc<MemoryDisk>>,
     network: PeerNetwork,
     /// This socket never listens. It keeps the kernel from giving the port away while the member is down.
-    port: TcpSocket,
+    _port: Option<TcpSocket>,
     process: Mutex<Option<Arc<Process>>>,
 }
 
 impl Member {
-    pub(super) fn new(
+    pub(super) fn switched_off(
         number: usize,
-        setup: &Setup,
-        tls: &TlsOptions,
+        members: usize,
         network: &PeerNetwork,
         injector: &Injector,
-    ) -> Result<Self> {
-        let wanted = setup.port.map_or(0, |first| first + number as u16 - 1);
-        let port = TcpSocket::new_v4()?;
-        port.set_reuseaddr(true)?;
-        port.bind((Ipv4Addr::LOCALHOST, wanted).into())
-            .map_err(|error| format!("cannot bind port {wanted}: {error}"))?;
-        Ok(Self {
-            config: config(number, setup.members, port.local_addr()?, tls),
+    ) -> Self {
+        Self {
+            config: config(number, members),
+            serving: Mutex::default(),
             reporter: Arc::new(Reporter::new(number, injector.clone())),
             disk: Mutex::default(),
             network: network.of(number),
-            port,
+            _port: None,
             process: Mutex::default(),
-        })
+        }
+    }
+
+    /// Switches the member on, with a port on the loopback address. Port 0 means a free one.
+    pub(super) fn at_port(mut self, wanted: u16, tls: &TlsOptions) -> Result<Self> {
+        let port = TcpSocket::new_v4()?;
+        port.set_reuseaddr(true)?;
+        port.bind((Ipv4Addr::LOCALHOST, wanted).into()).map_err(|error| {
+            Invalid(format!("cannot bind port {wanted}: {error}; stop the program that uses it"))
+        })?;
+        let scheme = if tls.has_certificate() { "https" } else { "http" };
+        let urls = vec![format!("{scheme}://{}", port.local_addr()?)];
+        (self.config.listen_client_urls, self.config.advertise_client_urls) = (urls.clone(), urls);
+        self.config.client_tls = tls.clone();
+        Ok(Self { serving: Some(self.config.clone()).into(), _port: Some(port), ..self })
     }
 
     pub(super) fn process(&self) -> Option<Arc<Process>> {
         lock(&self.process).clone().filter(|process| !process.exited.is_stopped())
     }
 
-    /// Returns false if the member already runs.
+    /// Returns false if the member already runs, or is switched off.
     pub(super) async fn start(&self) -> Result<bool> {
-        if lock(&self.process).is_some() {
-            return Ok(false);
-        }
+        self.try_start().await.inspect_err(|error| self.reporter.failed(&error.to_string()))
+    }
+
+    /// Like [`Self::start`], but an error is no failure of the run.
+    pub(super) async fn try_start(&self) -> Result<bool> {
+        let serving = lock(&self.serving).clone().filter(|_| lock(&self.process).is_none());
+        let Some(config) = serving else { return Ok(false) };
         let (network, disk) = (Arc::new(self.network.clone()), lock(&self.disk).clone());
         let launch = Launch {
-            config: self.config.clone(),
+            config,
             environment: Environment { network, disk, observer: self.reporter.clone() },
             clients: self.network.to_clients(),
-            address: self.port.local_addr()?,
             reporter: self.reporter.clone(),
         };
-        let process = Process::start(launch)
-            .await
-            .inspect_err(|error| self.reporter.failed(&error.to_string()))?;
+        let process = Process::start(launch).await?;
         *lock(&self.process) = Some(Arc::new(process));
         Ok(true)
     }
@@ -87,20 +99,16 @@ impl Member {
     }
 }
 
-fn config(number: usize, members: usize, address: SocketAddr, tls: &TlsOptions) -> Config {
-    let peer_url = |number| format!("http://127.0.0.{number}:2380");
+fn config(number: usize, members: usize) -> Config {
+    let peer_url = |number| format!("http://127.0.1.{number}:2380");
     let founders: Vec<_> =
         (1..=members).map(|it| format!("member-{it}={}", peer_url(it))).collect();
-    let scheme = if tls.has_certificate() { "https" } else { "http" };
     Config {
         name: format!("member-{number}"),
         // The member's own listeners exist only in `PeerNetwork`.
-        listen_client_urls: vec![format!("{scheme}://127.0.0.{number}:2379")],
         listen_peer_urls: vec![peer_url(number)],
-        advertise_client_urls: vec![format!("{scheme}://{address}")],
         initial_advertise_peer_urls: vec![peer_url(number)],
         initial_cluster: founders.join(","),
-        client_tls: tls.clone(),
         quota_backend_bytes: QUOTA_BYTES,
         auto_disarm_no_space: false,
         bcrypt_cost: 4,

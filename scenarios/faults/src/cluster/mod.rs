@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use client_faults::{Injector, Upstream};
 use detcd_api::Error;
-use detcd_node::config::TlsOptions;
+use detcd_node::config::{Config, TlsOptions};
 use detcd_node::stop::Stop;
 use futures_util::future::{join_all, try_join_all};
 use reports::Tone;
@@ -30,6 +30,9 @@ use self::process::Process;
 use self::restore::Backup;
 use crate::cli::Setup;
 use crate::{Result, Variables, lock};
+
+/// On a busy machine, the first election may take longer than a request.
+const READY_ATTEMPTS: usize = 10;
 
 pub(crate) struct Cluster {
     members: Vec<Member>,
@@ -54,26 +57,96 @@ impl Cluster {
             true => security::certify(folder, setup.client_cert_auth, &mut variables)?,
             false => TlsOptions::default(),
         };
-        let members =
-            (1..=setup.members).map(|number| Member::new(number, setup, &tls, &network, &injector));
-        let cluster = Arc::new(Self {
-            members: members.collect::<Result<_>>()?,
-            links: network.links,
-            injector,
-            lifecycle: tokio::sync::Mutex::default(),
-            healed: Mutex::default(),
-            snapshot: Mutex::default(),
-        });
-        cluster.boot(None).await?;
+        let member = |number| {
+            let port = setup.port.map_or(0, |first| first + number as u16 - 1);
+            Member::switched_off(number, setup.members, &network, &injector).at_port(port, &tls)
+        };
+        let members = (1..=setup.members).map(member).collect::<Result<_>>()?;
+        let cluster = Self::boot_new(members, network, injector).await?;
+        cluster.catch_up().await?;
         if setup.auth {
             security::enable_auth(&cluster.admin(), &mut variables).await?;
-        }
-        for process in cluster.processes() {
-            process.node.replica().read_barrier().await.map_err(|_| "the cluster has no leader")?;
+            cluster.catch_up().await?;
         }
         let endpoints = cluster.endpoints().join(",");
         variables.extend([("ETCD_ENDPOINTS", endpoints.clone()), ("ETCDCTL_ENDPOINTS", endpoints)]);
         Ok((cluster, variables))
+    }
+
+    /// A cluster whose members a test suite starts.
+    pub(crate) async fn switched_off(size: usize, injector: Injector) -> Result<Arc<Self>> {
+        let network = PeerNetwork::default();
+        let members = (1..=size).map(|it| Member::switched_off(it, size, &network, &injector));
+        Self::boot_new(members.collect(), network, injector).await
+    }
+
+    async fn boot_new(
+        members: Vec<Member>,
+        network: PeerNetwork,
+        injector: Injector,
+    ) -> Result<Arc<Self>> {
+        let (lifecycle, healed, snapshot) = Default::default();
+        let cluster = Self { members, links: network.links, injector, lifecycle, healed, snapshot };
+        cluster.boot(None).await?;
+        Ok(Arc::new(cluster))
+    }
+
+    /// Waits until every member has applied all entries.
+    async fn catch_up(&self) -> Result {
+        for process in self.processes() {
+            let mut attempts = 1;
+            while process.node.replica().read_barrier().await.is_err() {
+                if attempts == READY_ATTEMPTS {
+                    return Err("the cluster has no leader".into());
+                }
+                attempts += 1;
+            }
+        }
+        Ok(())
+    }
+
+    /// Starts a member for a test suite. `configure` applies the suite's flags.
+    pub(crate) async fn switch_on(
+        &self,
+        number: usize,
+        configure: impl FnOnce(&mut Config) -> Result,
+    ) -> Result {
+        let (member, _turn) = (self.member(number), self.lifecycle.lock().await);
+        let mut config = member.config.clone();
+        configure(&mut config)?;
+        // The member's peer URL exists only in memory, and `initial_cluster` must name it.
+        config.initial_cluster = config
+            .initial_cluster
+            .replace(&format!("{}=", member.config.name), &format!("{}=", config.name));
+        if lock(&member.serving).is_some() {
+            return Err("another process uses this --data-dir".into());
+        }
+        *lock(&member.serving) = Some(config);
+        member.try_start().await.inspect_err(|_| *lock(&member.serving) = None).map(drop)
+    }
+
+    /// Kills a member for a test suite. Returns whether it was the last one.
+    pub(crate) async fn switch_off(&self, number: usize) -> bool {
+        let (member, _turn) = (self.member(number), self.lifecycle.lock().await);
+        *lock(&member.serving) = None;
+        member.kill().await;
+        self.is_switched_off()
+    }
+
+    pub(crate) fn is_switched_off(&self) -> bool {
+        self.members.iter().all(|member| lock(&member.serving).is_none())
+    }
+
+    pub(crate) fn lacks_member(&self) -> bool {
+        self.members.iter().any(|member| lock(&member.serving).is_none())
+    }
+
+    pub(crate) fn injector(&self) -> &Injector {
+        &self.injector
+    }
+
+    pub(crate) fn size(&self) -> usize {
+        self.members.len()
     }
 
     async fn boot(&self, backup: Option<Backup<'_>>) -> Result {

@@ -1,13 +1,12 @@
 //! Runs a member on a thread of its own, so that a fault can pause or kill all its tasks at once.
 
-use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
 use std::time::Duration;
 
 use client_faults::{Ends, Upstream};
 use detcd_api::Error;
-use detcd_node::config::Config;
+use detcd_node::config::{Config, Url};
 use detcd_node::grpc::{CertificateUser, Server, ServerOptions};
 use detcd_node::node::{Ending, Environment};
 use detcd_node::runtime::tokio::TokioRuntime;
@@ -32,7 +31,6 @@ pub(super) struct Launch {
     pub(super) config: Config,
     pub(super) environment: Environment,
     pub(super) clients: ClientNetwork,
-    pub(super) address: SocketAddr,
     pub(super) reporter: Arc<Reporter>,
 }
 
@@ -125,22 +123,31 @@ impl Launch {
         let (ends, upstream) = (Ends { client: PROGRAM, member }, Upstream::new(node.answers()));
         let router = node.answers().with_relay(move |call| injector.relay(ends, call, &upstream));
         let ping_distance = Some(self.config.grpc_keepalive_min_time);
-        let mut server =
-            Server::new(router.handler(), ServerOptions { ping_distance, ..Default::default() });
-        if self.config.serves_clients_over_tls() {
-            let loading =
-                MemberCredentials::load::<TokioRuntime>(&self.config, &self.environment.disk);
-            server = server.secured(Acceptor::for_clients(loading.await?.clients)).allowing_pings();
+        let options = ServerOptions { ping_distance, ..Default::default() };
+        let plain = Server::new(router.handler(), options);
+        for url in &self.config.listen_client_urls {
+            let url = Url::parse(url)?;
+            if url.is_secure() {
+                let loading =
+                    MemberCredentials::load::<TokioRuntime>(&self.config, &self.environment.disk);
+                let acceptor = Acceptor::for_clients(loading.await?.clients);
+                self.listen(&plain.secured(acceptor).allowing_pings(), &url.address()).await?;
+            } else {
+                self.listen(&plain, &url.address()).await?;
+            }
         }
-        let (address, tasks) = (self.address.to_string(), Tasks::<TokioRuntime>::default());
-        let mut attempts = 1;
-        while let Err(error) = server.listen(&self.clients, &address, &tasks).await {
+        Ok(node)
+    }
+
+    async fn listen(&self, server: &Server, address: &str) -> Result {
+        let (tasks, mut attempts) = (Tasks::<TokioRuntime>::default(), 1);
+        while let Err(error) = server.listen(&self.clients, address, &tasks).await {
             if attempts == BIND_ATTEMPTS {
                 return Err(format!("cannot listen on {address}: {error}").into());
             }
             attempts += 1;
             tokio::time::sleep(BIND_PAUSE).await;
         }
-        Ok(node)
+        Ok(())
     }
 }

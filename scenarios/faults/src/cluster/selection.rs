@@ -58,7 +58,7 @@ impl Cluster {
     }
 
     pub(super) fn links_across(&self, split: &Split, dice: &mut Dice) -> BTreeSet<Link> {
-        let size = self.members.len();
+        let size = self.size();
         let all = self.numbers().flat_map(|from| self.numbers().map(move |to| (from, to)));
         let mut group = |who, count| {
             let first = *self.select(who, dice).first()?;

@@ -1,10 +1,14 @@
 //! The command `run`: tries the seeds, and investigates the first failure.
 
+mod baseline;
+mod judge;
 mod page;
 mod report;
 mod shrink;
+mod summary;
 mod trial;
 
+use std::cell::Cell;
 use std::fs;
 use std::time::{Duration, Instant};
 
@@ -15,12 +19,14 @@ use reports::{Run, Verdict};
 use scenario_language::Span;
 use tokio::time::timeout;
 
-use self::trial::Trial;
+use self::summary::Summary;
+use self::trial::{Limits, Trial};
 use crate::cli::{self, Setup};
 use crate::script::{self, Kind};
 use crate::{Invalid, Result};
 
 const DEFAULT_DURATION: Duration = Duration::from_secs(10);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(300);
 /// The limit on pages for each verdict.
 const PAGES_MAX: usize = 50;
 const OUTPUT_LINES: usize = 15;
@@ -28,14 +34,17 @@ const OUTPUT_LINES: usize = 15;
 struct Runner {
     options: cli::Run,
     setup: Setup,
-    duration: Duration,
     kinds: Vec<Kind>,
+    /// The run without faults may change these two.
+    limits: Cell<Limits>,
+    jobs: Cell<usize>,
 }
 
 pub(crate) async fn run(options: cli::Run, interrupt: Stop) -> Result<Verdict> {
     let (runner, start, mut runs) = (Runner::new(options)?, Instant::now(), Vec::new());
+    let mut summary = Summary::default();
     let ended = tokio::select! {
-        ended = runner.campaign(&mut runs) => ended,
+        ended = runner.campaign(&mut runs, &mut summary) => ended,
         () = interrupt.stopped() => Ok(()),
     };
     if runs.is_empty() {
@@ -53,6 +62,7 @@ pub(crate) async fn run(options: cli::Run, interrupt: Stop) -> Result<Verdict> {
     };
     let failed = runs.len() - passed - inconclusive;
     let index = runner.write_pages(runs, verdict, start.elapsed())?;
+    summary.print();
     say!(
         "{verdict}: {passed} passed, {failed} failed, {inconclusive} inconclusive; report: {}",
         index.display()
@@ -70,7 +80,13 @@ fn is_conclusive(runs: &[Run]) -> bool {
 
 impl Runner {
     fn new(options: cli::Run) -> Result<Self> {
-        let setup = options.common.setup(Some(DEFAULT_DURATION))?;
+        let setup = Setup { port: options.port, ..options.common.setup(Some(DEFAULT_DURATION))? };
+        let jobs = options.jobs.map_or(1, usize::from);
+        if jobs > 1 && setup.port.is_some() {
+            return Err(
+                Invalid("only one cluster can have --port, so remove --jobs".to_owned()).into()
+            );
+        }
         let is_named = |name| options.faults.contains(&name);
         if let Some(kind) = Kind::all().find(|it| is_named(it.name()) && !it.is_possible(&setup)) {
             let needs = if kind.name() == "expire-tokens" { "--auth" } else { "3 or 5 members" };
@@ -87,72 +103,100 @@ impl Runner {
         for name in ["junit.xml", "index.html", "index.txt", "campaign.json"] {
             _ = fs::remove_file(folder.join(name));
         }
-        Ok(Self { duration: setup.duration.unwrap_or(DEFAULT_DURATION), options, setup, kinds })
+        let limits = Limits {
+            faults: setup.duration.unwrap_or(DEFAULT_DURATION),
+            recovery: options.recovery,
+            timeout: options.timeout.unwrap_or(DEFAULT_TIMEOUT),
+        };
+        Ok(Self { options, setup, kinds, limits: limits.into(), jobs: jobs.into() })
     }
 
     fn jobs(&self) -> usize {
-        self.options.jobs.into()
+        self.jobs.get()
     }
 
     async fn try_seed(&self, seed: u64) -> Result<Trial> {
         let Setup { script, members, duration, .. } = &self.setup;
         let steps = match self.options.common.script {
             Some(_) => script.steps(*members, *duration, seed)?,
-            None => script::draw(&self.kinds, *members, self.duration, seed)?,
+            None => script::draw(&self.kinds, *members, self.limits.get().faults, seed)?,
         };
         self.trial(seed, steps).await
     }
 
-    async fn campaign(&self, runs: &mut Vec<Run>) -> Result {
-        let seeds = self.options.seeds.clone();
-        let (total, mut first_failure) = (seeds.end - seeds.start, None);
+    async fn campaign(&self, runs: &mut Vec<Run>, summary: &mut Summary) -> Result {
+        if self.needs_baseline()
+            && let Some(trial) = self.baseline().await?
+        {
+            self.announce("without faults", &trial, runs);
+            runs[0].replay = report::command_line();
+            trial.last_output(OUTPUT_LINES).iter().for_each(|line| say!("  | {line}"));
+            if trial.verdict == Verdict::Violation {
+                say!("fix this first, or switch the check off with --ignore");
+            }
+            return Ok(());
+        }
+        let (seeds, limits) = (self.options.seeds.clone(), self.limits.get());
+        let (total, mut failure) = (seeds.end - seeds.start, None);
         say!(
             "seeds {seeds:?}: faults for {}, then up to {} to recover",
-            Span(self.duration),
-            Span(self.options.recovery)
+            Span(limits.faults),
+            Span(limits.recovery)
         );
         let mut trials =
             stream::iter(seeds).map(|it| self.try_seed(it)).buffer_unordered(self.jobs());
         while let Some(trial) = trials.try_next().await? {
-            let mut run = Run {
-                replay: report::replay_command(trial.seed, None, &self.options.report_dir),
-                ..trial.record()
-            };
-            let Run { seed, verdict, counts, .. } = run;
-            say!(
-                "[{}/{total}] seed {seed}: {verdict} (calls: {}, faults: {})",
-                runs.len() + 1,
-                counts.operations,
-                counts.faults
+            self.announce(
+                &format!("[{}/{total}] seed {}", runs.len() + 1, trial.seed),
+                &trial,
+                runs,
             );
-            run.findings.iter().for_each(|it| say!("  {}: {}", it.checker, it.message));
-            if verdict != Verdict::Pass
-                && runs.iter().filter(|it| it.verdict == verdict).count() < PAGES_MAX
-            {
-                run.story = Some(trial.diagnostics(self.script(&trial)));
+            summary.add(&trial);
+            let is_last = self.ends_campaign(&trial);
+            let is_better =
+                |(_, first): &(_, Trial)| first.client_findings == 0 && trial.client_findings > 0;
+            if trial.verdict == Verdict::Violation && failure.as_ref().is_none_or(is_better) {
+                failure = Some((runs.len() - 1, trial));
             }
-            runs.push(run);
-            if verdict == Verdict::Violation {
-                first_failure.get_or_insert((runs.len() - 1, trial));
-            }
-            if (verdict > Verdict::Inconclusive || counts.operations == 0)
-                && !self.options.keep_going
-            {
+            if is_last {
                 break;
             }
         }
         drop(trials);
-        match first_failure {
-            Some((index, trial)) => self.investigate(&trial, &mut runs[index]).await,
-            None => Ok(()),
+        let Some((index, trial)) = failure else { return Ok(()) };
+        runs[index].story.get_or_insert_with(|| trial.diagnostics(self.script(&trial)));
+        if runs.len() > index + 1 || self.options.keep_going {
+            say!("first failure: seed {}, {}", trial.seed, trial.findings[0].checker);
         }
+        self.investigate(&trial, &mut runs[index]).await
+    }
+
+    /// Most test suites fail under some random fault, so only a finding about the client ends the search.
+    fn ends_campaign(&self, trial: &Trial) -> bool {
+        let is_final = match trial.verdict {
+            Verdict::Violation => trial.client_findings > 0 || !self.needs_baseline(),
+            verdict => verdict == Verdict::HarnessError,
+        };
+        (is_final || trial.journal.call_count == 0) && !self.options.keep_going
+    }
+
+    /// Prints the verdict of `trial`, and adds its record to `runs`.
+    fn announce(&self, title: &str, trial: &Trial, runs: &mut Vec<Run>) {
+        let replay = report::replay_command(trial.seed, None, &self.options.report_dir);
+        let mut run = Run { replay, ..trial.record() };
+        let Run { verdict, counts, .. } = run;
+        say!("{title}: {verdict} (calls: {}, faults: {})", counts.operations, counts.faults);
+        run.findings.iter().for_each(|it| say!("  {}: {}", it.checker, it.message));
+        if verdict != Verdict::Pass
+            && runs.iter().filter(|it| it.verdict == verdict).count() < PAGES_MAX
+        {
+            run.story = Some(trial.diagnostics(self.script(trial)));
+        }
+        runs.push(run);
     }
 
     async fn investigate(&self, failed: &Trial, run: &mut Run) -> Result {
         let finding = &failed.findings[0];
-        if self.options.keep_going {
-            say!("first failure: seed {}, {}", failed.seed, finding.checker);
-        }
         finding.details.iter().for_each(|line| say!("  {line}"));
         if finding.checker == Check::ExitStatus.name() && !self.options.verbose {
             failed.last_output(OUTPUT_LINES).iter().for_each(|line| say!("  | {line}"));

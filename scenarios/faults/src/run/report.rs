@@ -23,7 +23,7 @@ impl Runner {
     pub(super) fn script(&self, trial: &Trial) -> String {
         let mut lines = vec![
             format!("members {}", self.setup.members),
-            format!("duration {}", Span(self.duration)),
+            format!("duration {}", Span(self.limits.get().faults)),
         ];
         lines.extend(self.setup.script.promises.iter().map(|promise| match promise {
             Promise::Always(condition) => format!("always {condition}"),
@@ -66,7 +66,7 @@ impl Runner {
         runs.sort_by_key(|run| run.seed);
         let campaign = Campaign {
             title: "detcd-faults".to_owned(),
-            command: shell_line(&arguments().collect::<Vec<_>>()),
+            command: command_line(),
             verdict,
             wall_us: micros(took),
             jobs: self.jobs(),
@@ -101,6 +101,10 @@ pub(super) fn replay_command(seed: u64, script: Option<&Path>, folder: &Path) ->
     }
     words.extend(added.into_iter().chain(["--".to_owned()]).chain(given));
     shell_line(&words)
+}
+
+pub(super) fn command_line() -> String {
+    shell_line(&arguments().collect::<Vec<_>>())
 }
 
 fn arguments() -> impl Iterator<Item = String> {

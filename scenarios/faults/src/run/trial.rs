@@ -1,179 +1,223 @@
-//! Runs the command once against a new cluster, and judges the run.
+//! Runs the command once, and gives the verdict.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::process::ExitStatus;
+use std::rc::Rc;
 use std::time::Duration;
 
-use client_faults::{Check, Injector, Journal, Outcome};
-use futures_util::FutureExt;
+use client_faults::{Check, Journal, Outcome};
+use futures_util::StreamExt;
 use futures_util::future::{join, join_all};
-use reports::{Finding, Tone, Verdict, When, micros};
+use futures_util::stream::poll_fn;
+use reports::{Finding, Tone, Verdict};
 use scenario_language::Span;
+use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 use super::Runner;
+use super::judge::Judge;
 use crate::program::Program;
 use crate::script::Step;
-use crate::testbed::Testbed;
-use crate::{Invalid, POLL, PROGRAM, Result};
+use crate::stand_in::{Servers, write_scripts};
+use crate::testbed::{Targets, Testbed};
+use crate::{Invalid, Result};
 
 /// The time that the faults have to end, if the command exits during them.
 const WIND_DOWN: Duration = Duration::from_secs(15);
 const SILENCE_WARNING: Duration = Duration::from_secs(20);
-const NO_CALL: &str =
-    "the command made no call; it must connect to ETCD_ENDPOINTS, and `go test` needs -count=1";
-/// A program may create its watch first, and read the keys afterwards.
-const GAP_GRACE: Duration = Duration::from_millis(500);
+const NO_CALL: &str = "the command made no call; it must connect to ETCD_ENDPOINTS or to --port, \
+                       or start `etcd` from its PATH, and `go test` needs -count=1";
+const NO_START: &str = "the condition of --start-when never held";
+const INVARIANT: &str = "invariant";
+const INVARIANT_TIME: Duration = Duration::from_secs(60);
 
+/// The times of a run.
+#[derive(Clone, Copy)]
+pub(super) struct Limits {
+    pub(super) faults: Duration,
+    pub(super) recovery: Duration,
+    /// The time that the command may take in addition.
+    pub(super) timeout: Duration,
+}
+
+#[derive(Default)]
 pub(super) struct Trial {
     pub(super) seed: u64,
     pub(super) steps: Vec<(Step, Outcome)>,
     pub(super) verdict: Verdict,
     pub(super) findings: Vec<Finding>,
+    /// How many of the first findings are about the client. The others only say that the command failed.
+    pub(super) client_findings: usize,
+    pub(super) chances: Vec<(Check, bool)>,
+    /// Whether the command has started its own `etcd`.
+    pub(super) has_own_servers: bool,
+    /// The journal and the roles are those of the cluster with the first finding, or else of the busiest.
     pub(super) journal: Journal,
     pub(super) lasted: Duration,
     pub(super) roles: Vec<Vec<(Duration, Tone)>>,
     pub(super) output: Vec<String>,
 }
 
+#[derive(Clone, Copy)]
 enum End {
     Exited(ExitStatus),
-    Judged(Vec<Finding>),
+    Decided,
     TimedOut(Duration),
 }
 
+/// One judge for each cluster. The first cluster is the one that the variables name.
+type Judges<'a> = Vec<Rc<Judge<'a>>>;
+
 impl Runner {
     pub(super) async fn trial(&self, seed: u64, steps: Vec<Step>) -> Result<Trial> {
-        let testbed = Testbed::start(&self.setup, seed).await?;
-        let (targets, command) = (&testbed.targets, &self.options.command);
-        let injector = &targets.injector;
-        let faults = join_all(steps.iter().map(|it| targets.run(it, Some(self.duration)))).shared();
-        let mut program = Program::start(command, &testbed, self.options.verbose)
-            .map_err(|error| Invalid(format!("cannot run {:?}: {error}", command[0])))?;
-        targets.program.get_or_init(|| program.processes.clone());
+        self.trial_within(self.limits.get(), seed, steps).await
+    }
 
-        let limit = self.duration + self.options.recovery + self.options.timeout;
-        let has_recovered = Cell::new(false);
-        let end = tokio::select! {
-            status = program.exited() => End::Exited(status?),
-            defects = faults.clone().then(|_| self.judge_recovery(injector, &has_recovered)) => End::Judged(defects),
-            () = time_out(limit, injector) => End::TimedOut(limit),
-        };
-        let unrepaired = injector
-            .monitor(|it| it.defects())
-            .into_iter()
-            .next()
-            .filter(|_| matches!(end, End::Exited(_)) && !has_recovered.get());
-        let (findings, lasted) = (
-            self.findings(injector, end, has_recovered.get()),
-            injector.monitor(|it| it.journal.now()),
-        );
-        injector.end_faults();
+    /// Fails only for invalid input. Any other error concerns only this run.
+    pub(super) async fn trial_within(
+        &self,
+        limits: Limits,
+        seed: u64,
+        steps: Vec<Step>,
+    ) -> Result<Trial> {
+        self.attempt(limits, seed, steps).await.or_else(|error| {
+            if error.is::<Invalid>() {
+                return Err(error);
+            }
+            let findings = vec![Finding::new("cluster", error.to_string())];
+            Ok(Trial { seed, verdict: Verdict::HarnessError, findings, ..Trial::default() })
+        })
+    }
+
+    async fn attempt(&self, limits: Limits, seed: u64, steps: Vec<Step>) -> Result<Trial> {
+        let mut testbed = Testbed::start(&self.setup, seed).await?;
+        testbed.variables.extend(write_scripts(testbed.folder.path(), &testbed.variables)?);
+        let (end, program, judges) = self.supervise(&testbed, limits, &steps).await?;
+        let (mut trial, doubt) = self.judge(end, &judges);
+
+        judges.iter().for_each(|judge| judge.injector().end_faults());
+        let faults = join_all(judges.iter().map(|judge| judge.outcomes()));
         let (outcomes, idle_step) = timeout(WIND_DOWN, join(faults, testbed.control.idle_step()))
             .await
             .map_err(|_| "the faults did not end")?;
-        let (journal, roles) = (injector.monitor(|it| it.journal.clone()), targets.cluster.roles());
-        let output = program.stop().await;
-        targets.cluster.stop().await;
+        trial.journal = shown(&judges).injector().monitor(|it| it.journal.clone());
+        trial.roles = shown(&judges).targets.cluster.roles();
+        trial.output = program.stop().await;
+        if let Some(broken) = self.check_invariant(&testbed).await? {
+            trial.findings.insert(trial.client_findings, broken);
+            trial.client_findings += 1;
+        }
+        join_all(judges.iter().map(|judge| judge.targets.cluster.stop())).await;
 
-        let steps = steps.into_iter().zip(outcomes).collect();
-        let mut trial = Trial {
-            seed,
-            steps,
-            verdict: Verdict::Violation,
-            findings,
-            journal,
-            lasted,
-            roles,
-            output,
-        };
-        if let Some(failure) = targets.cluster.failure() {
+        let best =
+            |at: usize| outcomes.iter().filter_map(|all| all.get(at).cloned()).reduce(Outcome::or);
+        let outcomes = (0..steps.len()).filter_map(best);
+        (trial.seed, trial.steps) = (seed, steps.into_iter().zip(outcomes).collect());
+        if let Some(failure) = judges.iter().find_map(|judge| judge.targets.cluster.failure()) {
             trial.verdict = Verdict::HarnessError;
             trial.findings.insert(0, Finding::new("cluster", failure.clone()));
         } else if trial.findings.is_empty() {
-            let doubt = unrepaired
-                .map(|it| {
-                    format!(
-                        "the command exited before it recovered: {}: {}",
-                        it.checker, it.message
-                    )
-                })
-                .or_else(|| self.doubt(&trial))
-                .or(idle_step);
+            let doubt = doubt.or_else(|| self.idle_steps(&trial.steps)).or(idle_step);
             trial.verdict = if doubt.is_some() { Verdict::Inconclusive } else { Verdict::Pass };
             trial.findings.extend(doubt.map(|doubt| Finding::new("run validity", doubt)));
+        } else {
+            trial.verdict = Verdict::Violation;
         }
         Ok(trial)
     }
 
-    /// Never returns if the command has recovered and will exit by itself.
-    async fn judge_recovery(
+    /// Starts the command and the servers that it asks for. Returns when the run has ended.
+    async fn supervise(
         &self,
-        injector: &Injector,
-        has_recovered: &Cell<bool>,
-    ) -> Vec<Finding> {
-        injector.sleep_until(self.duration).await;
-        if self.options.service {
-            injector.end_faults();
-        }
-        loop {
-            let defects = injector.recovery(self.options.recovery).await;
-            if self.options.service || !defects.is_empty() {
-                return defects;
-            }
-            // The control API may inject further faults.
-            let judged = injector.monitor(|it| it.journal.now());
-            has_recovered.set(true);
-            while injector.monitor(|it| it.journal.last_fault()) < judged {
-                sleep(POLL).await;
-            }
-            has_recovered.set(false);
-        }
+        testbed: &Testbed,
+        limits: Limits,
+        steps: &[Step],
+    ) -> Result<(End, Program, Judges<'_>)> {
+        let (judges, (added, mut undecided)) =
+            (RefCell::new(Judges::new()), mpsc::unbounded_channel());
+        let add = |cluster| {
+            let targets = Targets::new(cluster, testbed.targets.program.clone());
+            let judge = Rc::new(Judge::new(targets, steps, &self.options, limits));
+            judges.borrow_mut().push(judge.clone());
+            _ = added.send(async move { judge.decided().await });
+        };
+        add(testbed.targets.cluster.clone());
+        let mut decisions = poll_fn(|task| undecided.poll_recv(task)).buffer_unordered(usize::MAX);
+        let servers = Servers::listen(testbed.folder.path(), &self.setup)?;
+        let command = &self.options.command;
+        let mut program = Program::start(command, testbed, self.options.verbose)
+            .map_err(|error| Invalid(format!("cannot run {:?}: {error}", command[0])))?;
+        testbed.targets.program.get_or_init(|| program.processes.clone());
+        let limit = limits.faults + limits.recovery + limits.timeout;
+        let end = tokio::select! {
+            status = program.exited() => End::Exited(status?),
+            _ = decisions.next() => End::Decided,
+            () = time_out(limit, &judges) => End::TimedOut(limit),
+            () = servers.serve(&add) => return Err("the socket for `etcd` failed".into()),
+        };
+        Ok((end, program, judges.take()))
     }
 
-    fn findings(&self, injector: &Injector, end: End, has_recovered: bool) -> Vec<Finding> {
-        injector.monitor(|monitor| {
-            let (mut findings, now) = (monitor.violations(), monitor.journal.now());
-            match end {
-                End::Judged(defects) => findings.extend(defects),
-                End::Exited(status) => {
-                    let has_failed = !status.success() || self.options.service;
-                    if has_failed && !self.setup.ignored.contains(&Check::ExitStatus) {
-                        let what =
-                            if self.options.service { "service stopped" } else { "command failed" };
-                        findings.push(
-                            Check::ExitStatus.finding(now, format!("the {what} with {status}")),
-                        );
-                    }
-                    if has_recovered {
-                        return findings;
-                    }
-                    let is_old = |when: When| when.noticed_us + micros(GAP_GRACE) < micros(now);
-                    let is_final = |it: &Finding| {
-                        it.checker == Check::WatchGap.name() && it.when.is_some_and(is_old)
-                    };
-                    findings.extend(monitor.defects().into_iter().filter(is_final));
-                    monitor.exited(PROGRAM);
-                    findings.extend(monitor.defects());
-                }
-                End::TimedOut(_) if !monitor.journal.has_started() => {}
-                End::TimedOut(limit) => {
-                    let advice = "raise --timeout, or use --service if the command never exits";
-                    findings.push(Finding::new(
-                        "timeout",
-                        format!("the run did not end within {}: {advice}", Span(limit)),
-                    ));
-                }
+    /// Also returns why the run would prove nothing without a finding.
+    fn judge(&self, end: End, judges: &Judges<'_>) -> (Trial, Option<String>) {
+        let mut trial = Trial { has_own_servers: judges.len() > 1, ..Trial::default() };
+        let used = Vec::from_iter(judges.iter().filter(|judge| judge.call_count() > 0));
+        let mut doubt = if used.is_empty() {
+            Some(NO_CALL.to_owned())
+        } else {
+            used.iter().all(|judge| !judge.injector().has_begun()).then(|| NO_START.to_owned())
+        };
+        let has_begun = doubt.is_none();
+        for judge in if used.is_empty() { vec![&judges[0]] } else { used } {
+            let (findings, unrepaired) = judge.findings(matches!(end, End::Exited(_)));
+            trial.findings.extend(findings);
+            doubt = doubt.or(unrepaired.map(|Finding { checker, message, .. }| {
+                format!("the command exited before it recovered: {checker}: {message}")
+            }));
+            let chances = judge.injector().monitor(|it| it.chances());
+            trial.chances.resize(chances.len(), (Check::ExitStatus, false));
+            for (all, (check, had_chance)) in trial.chances.iter_mut().zip(chances) {
+                *all = (check, all.1 || had_chance);
             }
-            findings
-        })
+        }
+        trial.client_findings = trial.findings.len();
+        trial.lasted = shown(judges).injector().monitor(|it| it.journal.now());
+        match end {
+            End::Exited(_) if self.setup.ignored.contains(&Check::ExitStatus) => {}
+            End::Exited(status) if self.options.service => {
+                let message = format!("the service stopped with {status}");
+                trial.findings.push(Check::ExitStatus.finding(trial.lasted, message));
+                trial.client_findings += 1;
+            }
+            End::Exited(status) if !status.success() => {
+                let message = format!("the command failed with {status}");
+                trial.findings.push(Check::ExitStatus.finding(trial.lasted, message));
+            }
+            End::TimedOut(limit) if has_begun => {
+                let advice = "raise --timeout, or use --service if the command never exits";
+                let message = format!("the run did not end within {}: {advice}", Span(limit));
+                trial.findings.push(Finding::new("timeout", message));
+            }
+            _ => {}
+        }
+        (trial, doubt)
     }
 
-    /// Why a run without a finding proves nothing.
-    fn doubt(&self, Trial { steps, journal, .. }: &Trial) -> Option<String> {
-        if journal.call_count == 0 {
-            return Some(NO_CALL.to_owned());
-        }
+    async fn check_invariant(&self, testbed: &Testbed) -> Result<Option<Finding>> {
+        let Some(check) = &self.options.check else { return Ok(None) };
+        let command = ["sh", "-c", check].map(str::to_owned);
+        let mut program = Program::start(&command, testbed, self.options.verbose)?;
+        let message = match timeout(INVARIANT_TIME, program.exited()).await {
+            Ok(status) if status.as_ref().is_ok_and(ExitStatus::success) => return Ok(None),
+            Ok(status) => format!("the command of --check failed with {}", status?),
+            Err(_) => format!("the command of --check took over {}", Span(INVARIANT_TIME)),
+        };
+        let output = program.stop().await;
+        let details = output[output.len().saturating_sub(super::OUTPUT_LINES)..].to_vec();
+        Ok(Some(Finding { details, ..Finding::new(INVARIANT, message) }))
+    }
+
+    fn idle_steps(&self, steps: &[(Step, Outcome)]) -> Option<String> {
         let (step, reason) =
             steps.iter().find_map(|(step, it)| Some((step, it.as_ref().err()?)))?;
         if self.options.common.script.is_some() {
@@ -186,9 +230,15 @@ impl Runner {
     }
 }
 
-async fn time_out(limit: Duration, injector: &Injector) {
+fn shown<'a, 'b>(judges: &'a Judges<'b>) -> &'a Judge<'b> {
+    let with_finding = judges.iter().find(|judge| judge.has_finding());
+    let busiest = || judges.iter().rev().max_by_key(|judge| judge.call_count());
+    with_finding.or_else(busiest).expect("a run has a cluster")
+}
+
+async fn time_out(limit: Duration, judges: &RefCell<Judges<'_>>) {
     sleep(limit.min(SILENCE_WARNING)).await;
-    if !injector.monitor(|it| it.journal.has_started()) {
+    if judges.borrow().iter().all(|judge| judge.call_count() == 0) {
         say!("still waiting for the first call to ETCD_ENDPOINTS");
     }
     sleep(limit.saturating_sub(SILENCE_WARNING)).await;

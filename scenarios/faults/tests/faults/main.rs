@@ -2,9 +2,12 @@
 
 #![cfg(test)]
 
+mod campaigns;
 mod control;
+mod folder;
 mod members;
 mod run;
 mod served;
+mod suites;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_detcd-faults");

@@ -5,50 +5,7 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::Duration;
 
-use tempfile::TempDir;
-
-/// Defines `put`, which writes the key `a` through the JSON gateway.
-const PRELUDE: &str = r#"put() { exec 3<>"/dev/tcp/127.0.0.1/${ETCD_ENDPOINTS##*:}"; printf 'POST /v3/kv/put HTTP/1.0\r\nContent-Length: 14\r\n\r\n{"key":"YQ=="}' >&3; grep -q '200 OK' <&3; }; "#;
-
-struct Folder(TempDir);
-
-impl Folder {
-    fn with_script(script: impl AsRef<[u8]>) -> Self {
-        let folder = TempDir::new().unwrap();
-        fs::create_dir(folder.path().join("tmp")).unwrap();
-        fs::write(folder.path().join("script"), script).unwrap();
-        Self(folder)
-    }
-
-    #[track_caller]
-    fn run(&self, flags: &str, program: &str, code: i32, wanted: &str) -> String {
-        let mut command = Command::new(crate::PROGRAM);
-        command.args(["run", "--members=1", "--report-dir=out"]).args(flags.split_whitespace());
-        self.expect(
-            command.args(["--", "bash", "-c", &format!("{PRELUDE}{program}")]),
-            code,
-            wanted,
-        )
-    }
-
-    #[track_caller]
-    fn expect(&self, command: &mut Command, code: i32, wanted: &str) -> String {
-        let temporary = self.0.path().join("tmp");
-        let output = command.current_dir(&self.0).env("TMPDIR", &temporary).output().unwrap();
-        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        assert!(
-            output.status.code() == Some(code) && text.contains(wanted),
-            "{}: {text}",
-            output.status
-        );
-        assert_eq!(fs::read_dir(temporary).unwrap().count(), 0, "temporary files remain");
-        text
-    }
-
-    fn read(&self, name: &str) -> String {
-        fs::read_to_string(self.0.path().join(name)).unwrap()
-    }
-}
+use crate::folder::Folder;
 
 #[test]
 fn a_failure_is_shrunk_replayed_and_reported() {
@@ -66,7 +23,7 @@ fn a_failure_is_shrunk_replayed_and_reported() {
         page.contains("timed out, but applied: revision 3") && page.contains("<code>&lt;b&gt;")
     );
     assert!(folder.read("out/junit.xml").contains("<failure message=\"the command failed"));
-    let replay = text.lines().find_map(|line| line.strip_prefix("replay: ")).unwrap();
+    let replay = text.split_once("\nreplay: ").unwrap().1.split_once("\n3 of 3").unwrap().0;
     folder.expect(Command::new("sh").args(["-c", replay]), 1, "seed 3: VIOLATION");
 }
 
@@ -147,7 +104,7 @@ fn invalid_input_runs_nothing() {
     ] {
         let folder = Folder::with_script(script);
         folder.run(&format!("--script script {flags}"), "touch out", 4, error);
-        assert!(!folder.0.path().join("out").exists());
+        assert!(!folder.path().join("out").exists());
     }
 }
 

@@ -1,0 +1,147 @@
+//! Injects the steps into one cluster of a run, and judges its clients.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use client_faults::{Check, Injector, Outcome};
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, Shared, join, join_all, pending};
+use reports::{Finding, When, micros};
+use tokio::time::{sleep, timeout};
+
+use super::trial::Limits;
+use crate::cli::Run;
+use crate::script::Step;
+use crate::testbed::Targets;
+use crate::{POLL, PROGRAM};
+
+/// A program may create its watch first, and read the keys afterwards.
+const GAP_GRACE: Duration = Duration::from_millis(500);
+/// No later call can refute these findings.
+const FINAL: [Check; 2] = [Check::Always, Check::NoBackoff];
+const FINAL_POLL: Duration = Duration::from_millis(500);
+
+pub(super) struct Judge<'a> {
+    pub(super) targets: Targets,
+    faults: Shared<BoxFuture<'static, Vec<Outcome>>>,
+    options: &'a Run,
+    limits: Limits,
+    start: Shared<BoxFuture<'static, ()>>,
+    has_recovered: Cell<bool>,
+    /// The defects that have outlasted the time to recover.
+    defects: Cell<Vec<Finding>>,
+    has_finding: Cell<bool>,
+}
+
+impl<'a> Judge<'a> {
+    /// Arms the steps at once.
+    pub(super) fn new(targets: Targets, steps: &[Step], options: &'a Run, limits: Limits) -> Self {
+        let Targets { injector, cluster, .. } = &targets;
+        let start = match options.start_when.clone() {
+            Some(condition) => injector.hold_until(condition),
+            None => async {}.boxed(),
+        };
+        let faults = join_all(steps.iter().map(|it| targets.run(it, Some(limits.faults))));
+        let traffic = join_all(
+            options
+                .traffic
+                .then(|| injector.clone().write_into_watches(cluster.admin(), limits.faults)),
+        );
+        let faults = join(faults, traffic).map(|(outcomes, _)| outcomes).boxed().shared();
+        let (has_recovered, defects, has_finding) = Default::default();
+        Self {
+            targets,
+            faults,
+            options,
+            limits,
+            start: start.shared(),
+            has_recovered,
+            defects,
+            has_finding,
+        }
+    }
+
+    pub(super) fn injector(&self) -> &Injector {
+        &self.targets.injector
+    }
+
+    pub(super) fn call_count(&self) -> u64 {
+        self.injector().monitor(|it| it.journal.call_count)
+    }
+
+    /// Returns when the verdict is final. Never returns if the command has recovered and will exit by itself.
+    pub(super) async fn decided(&self) {
+        self.start.clone().await;
+        tokio::select! {
+            defects = self.faults.clone().then(|_| self.recovery()) => self.defects.set(defects),
+            () = self.final_violation() => {}
+        }
+    }
+
+    /// Waits until all steps have ended.
+    pub(super) async fn outcomes(&self) -> Vec<Outcome> {
+        // A step may need a quorum to end, which the suite has taken by stopping its servers.
+        if self.targets.cluster.lacks_member() && timeout(POLL, self.faults.clone()).await.is_err()
+        {
+            return Vec::new();
+        }
+        self.faults.clone().await
+    }
+
+    async fn final_violation(&self) {
+        let is_final = |it: &Finding| FINAL.iter().any(|check| check.name() == it.checker);
+        while !self.injector().monitor(|it| it.violations()).iter().any(is_final) {
+            sleep(FINAL_POLL).await;
+        }
+    }
+
+    async fn recovery(&self) -> Vec<Finding> {
+        let injector = self.injector();
+        injector.sleep_until(self.limits.faults).await;
+        if self.options.service {
+            injector.end_faults();
+        }
+        loop {
+            let defects = injector.recovery(self.limits.recovery).await;
+            if self.targets.cluster.is_switched_off() {
+                pending::<()>().await;
+            } else if self.options.service || !defects.is_empty() {
+                return defects;
+            }
+            // The control API may inject further faults.
+            let judged = injector.monitor(|it| it.journal.now());
+            self.has_recovered.set(true);
+            while injector.monitor(|it| it.journal.last_fault()) < judged {
+                sleep(POLL).await;
+            }
+            self.has_recovered.set(false);
+        }
+    }
+
+    /// The findings about the clients. For a command that has exited, also returns a defect that it had no time to
+    /// repair.
+    pub(super) fn findings(&self, has_exited: bool) -> (Vec<Finding>, Option<Finding>) {
+        let judged = self.injector().monitor(|monitor| {
+            let (mut findings, now) = (monitor.violations(), monitor.journal.now());
+            findings.extend(self.defects.take());
+            if !has_exited || self.has_recovered.get() {
+                return (findings, None);
+            }
+            let is_old = |when: When| when.noticed_us + micros(GAP_GRACE) < micros(now);
+            let is_final =
+                |it: &&Finding| it.checker == Check::WatchGap.name() && it.when.is_some_and(is_old);
+            let unrepaired = monitor.defects();
+            findings.extend(unrepaired.iter().filter(is_final).cloned());
+            monitor.exited(PROGRAM);
+            findings.extend(monitor.defects());
+            (findings, unrepaired.into_iter().next())
+        });
+        self.has_finding.set(!judged.0.is_empty());
+        judged
+    }
+
+    /// Whether [`Self::findings`] has returned any.
+    pub(super) fn has_finding(&self) -> bool {
+        self.has_finding.get()
+    }
+}

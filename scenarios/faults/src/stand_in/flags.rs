@@ -1,0 +1,152 @@
+//! Reads those of etcd's flags that a client can notice.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+use detcd_node::config::{Config, parse_duration};
+use serde::{Deserialize, Serialize};
+
+use crate::Result;
+
+type Setter = fn(&mut Config, &str) -> Result;
+
+const SETTINGS: [(&str, Setter); 11] = [
+    ("name", |it, value| set(&mut it.name, value.to_owned())),
+    ("listen-client-urls", |it, value| set(&mut it.listen_client_urls, list(value))),
+    ("advertise-client-urls", |it, value| set(&mut it.advertise_client_urls, list(value))),
+    ("cert-file", |it, value| set(&mut it.client_tls.cert_file, value.to_owned())),
+    ("key-file", |it, value| set(&mut it.client_tls.key_file, value.to_owned())),
+    ("trusted-ca-file", |it, value| set(&mut it.client_tls.trusted_ca_file, value.to_owned())),
+    ("client-cert-auth", |it, value| set(&mut it.client_tls.client_cert_auth, is_true(value))),
+    ("max-txn-ops", |it, value| set(&mut it.max_txn_ops, value.parse()?)),
+    ("max-request-bytes", |it, value| set(&mut it.max_request_bytes, value.parse()?)),
+    ("auth-token-ttl", |it, value| {
+        set(&mut it.auth_token_ttl, parse_duration(&format!("{value}s"))?)
+    }),
+    ("watch-progress-notify-interval", |it, value| {
+        set(&mut it.watch_progress_notify_interval, parse_duration(value)?)
+    }),
+];
+const PLACEMENT: [&str; 2] = ["data-dir", "initial-cluster"];
+const DEFAULT_NAME: &str = "default";
+const DEFAULT_URL: &str = "http://localhost:2379";
+const MEMBERS_MAX: usize = 9;
+
+/// The values by the names of their flags. Paths are absolute.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Flags(BTreeMap<String, String>);
+
+impl Flags {
+    /// A flag wins over its variable.
+    pub(super) fn read(
+        arguments: &[String],
+        variables: impl Iterator<Item = (OsString, OsString)>,
+    ) -> Result<Self> {
+        let of_variable = |(name, value): (OsString, OsString)| {
+            let name = name.to_str()?.strip_prefix("ETCD_")?.to_lowercase().replace('_', "-");
+            (is_used(&name) || name == "config-file").then_some((name, value.into_string().ok()?))
+        };
+        let mut values: BTreeMap<_, _> = variables.filter_map(of_variable).collect();
+        let mut words = arguments.iter().peekable();
+        while let Some(word) = words.next() {
+            let flag = word.strip_prefix("--").or(word.strip_prefix('-'));
+            let flag = flag.ok_or_else(|| format!("{word:?} is not a valid flag"))?;
+            let (name, value) = flag.split_once('=').unwrap_or_else(|| {
+                (flag, words.next_if(|next| !next.starts_with('-')).map_or("true", String::as_str))
+            });
+            values.insert(name.trim_start_matches("experimental-").to_owned(), value.to_owned());
+        }
+        values.retain(|_, value| !value.is_empty());
+        if values.contains_key("config-file") {
+            return Err("the stand-in for etcd reads no --config-file; give flags instead".into());
+        }
+        let name = values.entry("name".to_owned()).or_insert(DEFAULT_NAME.to_owned()).clone();
+        values.entry("data-dir".to_owned()).or_insert(format!("{name}.etcd"));
+        for (name, path) in &mut values {
+            if name.ends_with("-file") || name == "data-dir" {
+                *path = std::path::absolute(&path)?.display().to_string();
+            }
+        }
+        Ok(Self(values))
+    }
+
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.0.contains_key(name)
+    }
+
+    pub(super) fn ignored(&self) -> Vec<&String> {
+        self.0.keys().filter(|name| !is_used(name)).collect()
+    }
+
+    fn value(&self, name: &str) -> &str {
+        self.0.get(name).map_or("", String::as_str)
+    }
+
+    pub(super) fn data_dir(&self) -> PathBuf {
+        Path::new(self.value("data-dir")).to_owned()
+    }
+
+    /// The founders with their peer URLs, which tell the clusters of a suite apart.
+    pub(super) fn founders(&self) -> Vec<String> {
+        let mut founders = list(self.value("initial-cluster"));
+        founders.sort();
+        founders
+    }
+
+    /// The number of this member among the founders, and the number of founders.
+    pub(super) fn position(&self) -> Result<(usize, usize)> {
+        let founders = self.founders();
+        let mut names =
+            Vec::from_iter(founders.iter().filter_map(|it| Some(it.split_once('=')?.0)));
+        names.dedup();
+        match names.iter().position(|name| *name == self.value("name")) {
+            None if founders.is_empty() => Ok((1, 1)),
+            None => {
+                Err(format!("--initial-cluster lacks the name {:?}", self.value("name")).into())
+            }
+            Some(_) if names.len() > MEMBERS_MAX => {
+                Err(format!("a cluster has at most {MEMBERS_MAX} members").into())
+            }
+            Some(at) => Ok((at + 1, names.len())),
+        }
+    }
+
+    pub(super) fn wants_to_join(&self) -> bool {
+        self.value("initial-cluster-state") == "existing"
+    }
+
+    pub(super) fn apply(&self, config: &mut Config) -> Result {
+        (config.listen_client_urls, config.advertise_client_urls) =
+            (list(DEFAULT_URL), list(DEFAULT_URL));
+        for (name, set) in SETTINGS.into_iter().filter(|(name, _)| self.has(name)) {
+            set(config, self.value(name)).map_err(|error| format!("--{name}: {error}"))?;
+        }
+        Ok(())
+    }
+}
+
+fn used() -> impl Iterator<Item = &'static str> {
+    SETTINGS.map(|(name, _)| name).into_iter().chain(PLACEMENT)
+}
+
+fn is_used(name: &str) -> bool {
+    used().any(|it| it == name)
+}
+
+pub(super) fn help() -> String {
+    Vec::from_iter(used().map(|name| format!("  --{name}"))).join("\n")
+}
+
+fn set<T>(field: &mut T, value: T) -> Result {
+    *field = value;
+    Ok(())
+}
+
+fn list(value: &str) -> Vec<String> {
+    value.split(',').map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect()
+}
+
+fn is_true(value: &str) -> bool {
+    matches!(value, "1" | "t" | "T" | "true" | "True" | "TRUE")
+}

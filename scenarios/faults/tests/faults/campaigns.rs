@@ -1,0 +1,86 @@
+//! The run without faults, the flags that prepare and check a run, and the summary.
+
+use crate::folder::Folder;
+
+const ONCE: &str = "--seeds 0 --shrink 0s --replays 0 --script script";
+
+#[test]
+fn a_command_that_fails_without_faults_meets_none() {
+    let folder = Folder::with_script("");
+    folder.run("", "echo run >>runs; put; exit 3", 1, "without faults: VIOLATION");
+    assert_eq!(folder.read("runs"), "run\n");
+}
+
+#[test]
+fn findings_about_the_client_outrank_failed_commands() {
+    // Seeds 1 and 2 fail, and seed 3 also writes a forbidden key.
+    let program = r#"put; [ -e ran ] || exec touch ran
+        [ $DETCD_FAULTS_SEED != 3 ] || post kv/put '{"key":"Yg=="}'; exit 1"#;
+    let folder = Folder::with_script("");
+    let mut command = Folder::command("--seeds 1..9 --faults expire-lease --shrink 0s --replays 0");
+    command.args(["--always", "count b <= 0"]);
+    let text = folder.expect(Folder::with_program(&mut command, program), 1, "0 passed, 3 failed");
+    let summary = "findings about the client:
+  1 × always: `count b <= 0` does not hold at revision 3: the count is 1 (seeds 3)
+failures without such a finding; the tests may expect a healthy etcd:
+  2 × exit-status: the command failed with exit status: 1 (seeds 1, 2)";
+    assert!(text.contains(summary) && text.contains("page: out/faults-3.html"), "{text}");
+}
+
+#[test]
+fn only_a_service_whose_copies_coexist_runs_in_parallel() {
+    let flags = "--service --seeds 0..2 --faults pause-program --duration 100ms";
+    let side_by_side = |program| {
+        let folder = Folder::with_script("");
+        let output = Folder::with_program(&mut Folder::command(flags), program)
+            .current_dir(folder.path())
+            .output();
+        let text = String::from_utf8(output.unwrap().stdout).unwrap();
+        assert!(text.contains("without faults: pass") && text.contains("0 failed"), "{text}");
+        text.contains("8 copies work side by side")
+    };
+    assert!(side_by_side("put; sleep 600"));
+    assert!(!side_by_side("exec 9>lock; flock -n 9 || exit; put; sleep 600"));
+}
+
+#[test]
+fn faults_wait_for_a_condition() {
+    let folder = Folder::with_script("on first put lose-reply\nat 0s stall-watches for 1ms");
+    let run = |program, code, wanted| {
+        let mut command = Folder::command(ONCE);
+        command.args(["--start-when", "key b exists"]);
+        folder.expect(Folder::with_program(&mut command, program), code, wanted);
+    };
+    run("put && put", 2, "the condition of --start-when never held");
+    let program = r#"put && send watch '{"create_request":{"key":"eA=="}}' && grep -m1 created <&3 && exec 5<&3 &&
+        post kv/put '{"key":"Yg=="}' && while put; do :; done"#;
+    run(program, 0, "1 passed");
+}
+
+#[test]
+fn traffic_reaches_a_watch_and_leaves_the_values() {
+    let program = r#"post kv/put '{"key":"YQ==","value":"dg=="}'
+        send watch '{"create_request":{"key":"YQ=="}}'; grep -m1 '"version":"3".*"value":"dg=="' <&3
+        send watch '{"create_request":{"key":"Yg==","range_end":"Yw=="}}'; grep -m1 DELETE <&3"#;
+    let flags = format!("{ONCE} --traffic");
+    Folder::with_script("duration 60m").run(&flags, &format!("set -e; {program}"), 0, "1 passed");
+}
+
+#[test]
+fn the_verdict_tells_which_checks_had_a_chance() {
+    let wanted = "runs in which a check had a chance: no-backoff 1, repeated-write 1
+checks without a chance: lease-leak, lost-key, lost-watch, unfenced-write, watch-gap, watch-leak";
+    Folder::with_script("on first put lose-reply").run(ONCE, "! put", 0, wanted);
+}
+
+#[test]
+fn a_command_checks_an_invariant_after_the_run() {
+    let folder = Folder::with_script("");
+    let run = |program, code, wanted| {
+        let mut command = Folder::command(ONCE);
+        command.args(["--check", "ls $TMPDIR/done && test $ETCD_ENDPOINTS"]);
+        folder.expect(Folder::with_program(&mut command, program), code, wanted);
+    };
+    run("put; touch $TMPDIR/done", 0, "1 passed");
+    run("put", 1, "invariant: the command of --check failed");
+}

@@ -1,0 +1,93 @@
+//! Test suites that start their own `etcd`, expect a port, or call `etcdctl`.
+
+use std::fs::{self, Permissions};
+use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt;
+use std::process::Command;
+
+use crate::folder::Folder;
+
+const ONCE: &str = "--seeds 0 --shrink 0s --replays 0 --script script";
+/// `start NAME PORT FLAG...` starts a server as many suites do, and waits for its log line.
+const START: &str = r#"start() {
+    url=http://127.0.0.1:$2; : >$1.log
+    etcd --name $1 --listen-client-urls=$url -advertise-client-urls $url --unsafe-no-fsync "${@:3}" 2>$1.log &
+    until grep -q 'ready to serve client requests' $1.log; do kill -0 $! || { cat $1.log; exit 9; }; sleep 0.02; done
+}
+has_key() { post kv/range '{"key":"YQ=="}' | grep '"count":"1"'; }
+"#;
+
+fn free_ports<const N: usize>() -> [u16; N] {
+    let listeners = [(); N].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    listeners.map(|it| it.local_addr().unwrap().port())
+}
+
+#[test]
+fn a_server_keeps_its_data_as_long_as_its_directory() {
+    let [port] = free_ports();
+    let program = format!(
+        "{START} set -e; start a {port}; put; kill $!; wait $!; put && exit 1
+        start a {port}; has_key; kill $!; wait $!
+        rm -r a.etcd; start a {port}; ! has_key"
+    );
+    Folder::with_script("").run(ONCE, &program, 0, "1 passed");
+}
+
+#[test]
+fn the_faults_and_the_checks_cover_every_server() {
+    let [one, other] = free_ports();
+    let folder = Folder::with_script("on second put lose-reply\nalways count b <= 0");
+    let both = format!("{START} set -e; start a {one}; put; start b {other}; put; put && exit 1;");
+    folder.run(ONCE, &format!("{both} has_key"), 0, "1 passed");
+    let program = format!(r#"{both} post kv/put '{{"key":"Yg=="}}'; sleep 600"#);
+    folder.run(ONCE, &program, 1, "`count b <= 0` does not hold");
+}
+
+#[test]
+fn founders_form_one_cluster() {
+    let [one, two, three] = free_ports();
+    let program = format!(
+        "{START} set -e; export ETCD_INITIAL_CLUSTER=x=http://h:1,y=http://h:2,z=http://h:3
+        start x {one}; first=$!; start y {two}; until put; do sleep 0.1; done
+        kill -9 $first; start z {three}; until has_key; do sleep 0.1; done"
+    );
+    Folder::with_script("").run(ONCE, &program, 0, "1 passed");
+}
+
+#[test]
+fn a_server_that_cannot_start_says_why() {
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (taken, [free]) = (taken.local_addr().unwrap().port(), free_ports());
+    for (arguments, reason) in [
+        (format!("{taken}"), "cannot listen on 127.0.0.1"),
+        (format!("{free} --max-txn-ops many"), "--max-txn-ops: invalid digit"),
+        (format!("{free} --config-file a.yaml"), "give flags instead"),
+        (format!("{free} --initial-cluster-state existing"), "cannot join later"),
+        (format!("{free} --initial-cluster b=http://h:1"), "lacks the name \"a\""),
+    ] {
+        Folder::with_script("").run(ONCE, &format!("{START} start a {arguments}"), 1, reason);
+    }
+}
+
+#[test]
+fn the_cluster_can_have_a_fixed_port() {
+    let (folder, [port]) = (Folder::with_script(""), free_ports());
+    let flags = format!("--seeds 0..3 --faults none --port {port}");
+    folder.run(&flags, &format!("url=:{port}; put"), 0, "3 passed");
+    folder.run(&format!("{flags} --jobs 2"), "put", 4, "remove --jobs");
+    let _taken = TcpListener::bind(("127.0.0.1", port)).unwrap();
+    folder.run(&flags, "put", 4, "stop the program that uses it");
+}
+
+#[test]
+fn a_flag_of_etcdctl_hides_its_variable() {
+    let folder = Folder::with_script("");
+    let etcdctl = folder.path().join("etcdctl");
+    fs::write(&etcdctl, "#!/bin/sh\necho \"[${ETCDCTL_ENDPOINTS:+set}]\" \"$@\"").unwrap();
+    fs::set_permissions(&etcdctl, Permissions::from_mode(0o700)).unwrap();
+    let path = format!("{}:{}", folder.path().display(), std::env::var("PATH").unwrap());
+    let mut command = Command::new(crate::PROGRAM);
+    command.env("PATH", path).args(["run", "--verbose", "--seeds=0", "--", "sh", "-c"]);
+    command.arg("etcdctl get 'a  b'; etcdctl --endpoints x get; etcdctl get --endpoints=x");
+    folder.expect(&mut command, 2, "[set] get a  b\n[] --endpoints x get\n[] get --endpoints=x\n");
+}
