@@ -16,7 +16,7 @@ mod upstream;
 pub use self::injector::{Ends, Injector, Ongoing, Outcome};
 pub use self::language::{
     CallError, CallKind, ClientFault, ClientFaultKind, Condition, Effect, Filter, Promise, Trigger,
-    WatchEnd,
+    WatchEnd, ordinal,
 };
 pub use self::monitor::{CallRecord, Check, FaultRecord, Journal, Monitor};
 pub use self::upstream::Upstream;

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use client_faults::{Condition, Trigger};
+use client_faults::Condition;
 use detcd_node::grpc::{Handler, Server, ServerOptions};
 use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
 use detcd_node::tasks::Tasks;
@@ -106,12 +106,7 @@ impl Control {
         let begin =
             self.targets.begin(&step).inspect(|it| _ = report.send(it.as_ref().err().cloned()));
         injector.start_clock();
-        let running = injector.step(
-            step.trigger.as_ref().unwrap_or(&Trigger::NOW),
-            &step.text,
-            None,
-            begin.boxed(),
-        );
+        let running = self.targets.arm(&step, None, begin.boxed());
         let (is_armed, idle_step, answer) =
             (step.trigger.is_some(), self.idle_step.clone(), begun.clone());
         self.tasks.until_stop(async move {

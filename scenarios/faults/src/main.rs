@@ -14,6 +14,7 @@ macro_rules! say {
 mod cli;
 mod cluster;
 mod control;
+mod kubernetes;
 mod program;
 mod run;
 mod script;

@@ -58,8 +58,13 @@ impl Program {
             !name.starts_with("ETCDCTL_") && !CREDENTIALS.contains(&&*name)
         });
         let folder = testbed.folder.path();
+        let mut arguments = command[1..].to_vec();
+        if command.starts_with(&["go", "test"].map(str::to_owned)) {
+            // Go would otherwise report the cached result of an earlier run.
+            arguments.insert(1, "-count=1".to_owned());
+        }
         let child = Command::new(&command[0])
-            .args(&command[1..])
+            .args(arguments)
             .env_clear()
             .envs(inherited)
             .envs(&testbed.variables)

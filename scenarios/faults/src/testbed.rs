@@ -74,8 +74,18 @@ impl Targets {
 
     /// Arms `step` at once. The future completes when the fault has ended, at the time `limit` at the latest.
     pub(crate) fn run(&self, step: &Step, limit: Option<Duration>) -> BoxFuture<'static, Outcome> {
+        self.arm(step, limit, self.begin(step))
+    }
+
+    /// Like [`Self::run`], with a future that wraps the one of [`Self::begin`].
+    pub(crate) fn arm(
+        &self,
+        step: &Step,
+        limit: Option<Duration>,
+        begin: BoxFuture<'static, Outcome<Ongoing>>,
+    ) -> BoxFuture<'static, Outcome> {
         let trigger = step.trigger.as_ref().unwrap_or(&Trigger::NOW);
-        self.injector.step(trigger, &step.text, limit, self.begin(step))
+        self.injector.delayed_step((trigger, step.wait), &step.text, limit, begin)
     }
 
     /// The fault begins when the future is polled.
@@ -83,6 +93,9 @@ impl Targets {
         let Self { injector, cluster, program } = self.clone();
         match step.fault.clone() {
             Fault::Client(fault) => injector.begin(fault, cluster.admin()).boxed(),
+            Fault::ExceedDeadlines(filter, lasting) => {
+                Box::pin(async move { Ok(injector.exceed_deadlines(filter, lasting)) })
+            }
             Fault::Cluster(fault) => cluster.begin(fault, step.dice.clone()).boxed(),
             Fault::PauseProgram(lasting) => Box::pin(async move {
                 Ok(program.get().ok_or("only `run` has a program")?.clone().pause(lasting))

@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 use tonic::{Response, Status};
 
 use super::{Injector, Ongoing, Outcome};
-use crate::{ClientFault, Upstream};
+use crate::{CallError, ClientFault, Effect, Filter, Upstream};
 
 /// Another fault may have taken the quorum.
 const PATIENCE: Duration = Duration::from_secs(3);
@@ -37,10 +37,16 @@ impl Injector {
             ClientFault::DropKeepAlives(lasting) => Ok(self.drop_keep_alives(lasting)),
             ClientFault::Watches(lag, end) => self.hit_watches(lag, end, admin).await,
             ClientFault::Calls(effect, filter, lasting) => {
-                Ok(self.hit_calls(effect, filter, lasting))
+                Ok(self.hit_calls((effect, None), filter, lasting))
             }
             ClientFault::NoSpace(lasting) => self.raise_no_space(lasting, admin).await,
         }
+    }
+
+    /// Like `fail-call with timeout`, but with the status that a call gets if its deadline passes on the member.
+    pub fn exceed_deadlines(&self, filter: Filter, lasting: Option<Duration>) -> Ongoing {
+        let status = Status::deadline_exceeded("context deadline exceeded");
+        self.hit_calls((Effect::Fail(CallError::Timeout), Some(status)), filter, lasting)
     }
 
     async fn raise_no_space(self, lasting: Duration, admin: Upstream) -> Outcome<Ongoing> {

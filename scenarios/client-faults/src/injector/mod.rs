@@ -1,5 +1,6 @@
 //! Passes the calls of clients to a cluster, and holds the state of the faults.
 
+mod anchors;
 mod faults;
 mod keep_alives;
 mod recovery;
@@ -42,6 +43,7 @@ struct Shared {
 struct State {
     monitor: Monitor,
     last_id: u64,
+    anchors: anchors::Anchors,
     triggers: Vec<steps::Armed>,
     rules: BTreeMap<u64, unary::Rule>,
     watch_streams: BTreeMap<u64, watches::Control>,

@@ -72,13 +72,34 @@ impl Injector {
         limit: Option<Duration>,
         begin: BoxFuture<'static, Outcome<Ongoing>>,
     ) -> BoxFuture<'static, Outcome> {
-        let (this, text, fired) = (self.clone(), text.to_owned(), self.arm(trigger));
+        self.delayed_step((trigger, Duration::ZERO), text, limit, begin)
+    }
+
+    /// The words for a trigger with `wait` that fires when the step with this text has begun.
+    pub fn anchor(&self, text: &str) -> Option<String> {
+        self.state().anchors.of_steps.get(text).cloned()
+    }
+
+    /// Like [`Self::step`], but waits after the trigger. The call that fired it goes on meanwhile.
+    pub fn delayed_step(
+        &self,
+        (trigger, wait): (&Trigger, Duration),
+        text: &str,
+        limit: Option<Duration>,
+        begin: BoxFuture<'static, Outcome<Ongoing>>,
+    ) -> BoxFuture<'static, Outcome> {
+        let (this, text, mut fired) = (self.clone(), text.to_owned(), self.arm(trigger));
+        if !wait.is_zero() {
+            fired = fired.then(move |_| sleep(wait)).map(|()| None).boxed();
+        }
         Box::pin(async move {
             let hold = tokio::select! {
                 biased;
                 hold = fired => hold,
                 () = this.deadline(limit) => return Err("its trigger did not fire".to_owned()),
             };
+            let now = this.monitor(|it| it.journal.now());
+            this.state().anchors.began(&text, now);
             let record = || this.monitor(|it| it.journal.begin_fault(text.clone()));
             let mut id = record();
             let begun = begin.await;
@@ -168,6 +189,10 @@ impl Injector {
     pub(super) async fn fire(&self, phase: Phase, call: &Call) {
         if !self.has_begun() {
             return;
+        }
+        if phase == Phase::Reply {
+            let State { anchors, monitor, .. } = &mut *self.state();
+            anchors.replied(call, monitor.journal.now());
         }
         let is_due = |it: &mut Armed| {
             let counts = it.phase == phase && it.filter.matches(call);

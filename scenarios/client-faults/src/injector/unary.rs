@@ -23,6 +23,8 @@ const FAILURE_TIME: Duration = Duration::from_millis(1);
 
 pub(super) struct Rule {
     effect: Effect,
+    /// Replaces the error of the effect.
+    status: Option<Status>,
     filter: Filter,
     is_repeated: bool,
     has_hit: bool,
@@ -51,12 +53,12 @@ impl Drop for Pending {
 impl Injector {
     pub(super) fn hit_calls(
         &self,
-        effect: Effect,
+        (effect, status): (Effect, Option<Status>),
         filter: Filter,
         lasting: Option<Duration>,
     ) -> Ongoing {
         let id = self.state().new_id();
-        let rule = Rule { effect, filter, is_repeated: lasting.is_some(), has_hit: false };
+        let rule = Rule { effect, status, filter, is_repeated: lasting.is_some(), has_hit: false };
         self.state().rules.insert(id, rule);
         let (waiting, ending) = (self.clone(), self.clone());
         let due = async move {
@@ -92,11 +94,11 @@ impl Injector {
         let exchange = &mut pending.1;
 
         self.fire(Phase::Request, &exchange.call).await;
-        let hit = self.find_rule(&exchange.call, &head.headers);
+        let (hit, status) = self.find_rule(&exchange.call, &head.headers).unzip();
         match hit {
             Some((_, Effect::Fail(error))) => {
                 sleep(FAILURE_TIME).await;
-                return fail(exchange, error.status());
+                return fail(exchange, status.flatten().unwrap_or_else(|| error.status()));
             }
             Some((id, Effect::Delay(delay))) => {
                 _ = timeout(delay, self.until(|it: &State| !it.rules.contains_key(&id))).await;
@@ -127,13 +129,17 @@ impl Injector {
     }
 
     /// The newest rule wins, so a call gets the fault that it has just triggered.
-    fn find_rule(&self, call: &Call, headers: &HeaderMap) -> Option<(u64, Effect)> {
+    fn find_rule(
+        &self,
+        call: &Call,
+        headers: &HeaderMap,
+    ) -> Option<((u64, Effect), Option<Status>)> {
         let mut state = self.state();
         let (id, rule) = state.rules.iter_mut().rfind(|(_, rule)| rule.applies(call, headers))?;
         if !std::mem::replace(&mut rule.has_hit, true) {
             self.0.changed.notify_waiters();
         }
-        Some((*id, rule.effect))
+        Some(((*id, rule.effect), rule.status.clone()))
     }
 }
 

@@ -8,4 +8,4 @@ mod trigger;
 pub use self::call_error::CallError;
 pub use self::condition::{Condition, Promise};
 pub use self::fault::{ClientFault, ClientFaultKind, Effect, WatchEnd};
-pub use self::trigger::{CallKind, Filter, Trigger};
+pub use self::trigger::{CallKind, Filter, Trigger, ordinal};

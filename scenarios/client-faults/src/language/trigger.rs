@@ -52,16 +52,27 @@ impl Trigger {
             let (from, to) = line.moment()?.into_inner();
             Self::At(from + dice.millis(0..=(to - from).as_millis() as u64))
         } else if line.take("on") {
-            Self::On(ordinal(line)?, Filter::parse(line)?)
+            Self::On(parse_ordinal(line)?, Filter::parse(line)?)
         } else if line.take("after") {
-            Self::After(ordinal(line)?, Filter::parse(line)?)
+            Self::After(parse_ordinal(line)?, Filter::parse(line)?)
         } else {
             return Ok(None);
         }))
     }
 }
 
-fn ordinal(line: &mut Cursor<'_>) -> Parsed<u32> {
+/// The word for a call's number in a trigger.
+pub fn ordinal(number: u64) -> String {
+    let ending = match (number % 10, number % 100) {
+        (_, 11..=13) | (0 | 4.., _) => "th",
+        (1, _) => "st",
+        (2, _) => "nd",
+        (3, _) => "rd",
+    };
+    format!("{number}{ending}")
+}
+
+fn parse_ordinal(line: &mut Cursor<'_>) -> Parsed<u32> {
     let word = line.word("`first`, `second` or a number such as `12th`")?;
     let spelled = (1..).zip(ORDINALS).find(|(_, it)| *it == word).map(|(number, _)| number);
     let digits = ["st", "nd", "rd", "th"].into_iter().find_map(|end| word.strip_suffix(end));

@@ -120,6 +120,11 @@ impl Monitor {
         self.clients.entry(client).or_default().has_exited = true;
     }
 
+    /// Switches off all checks but `always` and `eventually`, for a client that is not under test.
+    pub fn ignore_calls(&mut self) {
+        self.ignored.extend(self.chances().into_iter().map(|(check, _)| check));
+    }
+
     /// The error describes the actual state.
     pub fn check(&self, condition: &Condition) -> Result<(), String> {
         condition.check(&self.keys)

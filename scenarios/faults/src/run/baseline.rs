@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use futures_util::future::try_join_all;
 use reports::Verdict;
 
-use super::Runner;
 use super::trial::{Limits, Trial};
+use super::{DEFAULT_DURATION, Runner};
 use crate::Result;
 
 /// A service shows within this time whether it works at all.
@@ -15,15 +15,12 @@ const SERVICE_TIME: Duration = Duration::from_secs(1);
 const SERVICE_JOBS: usize = 8;
 /// Without `--timeout`, a command may take this many times as long as without faults.
 const SLOWDOWN_MAX: u32 = 3;
-const TIMEOUT_MIN: Duration = Duration::from_secs(10);
+const TIMEOUT_MIN: Duration = Duration::from_secs(30);
 
 impl Runner {
-    /// A script or a single seed is a replay, or a test that injects its own faults.
-    pub(super) fn needs_baseline(&self) -> bool {
-        let seeds = &self.options.seeds;
-        self.options.common.script.is_none()
-            && !self.kinds.is_empty()
-            && seeds.end - seeds.start > 1
+    /// Otherwise, a script or the command itself chooses the faults, and the command may rely on them.
+    pub(super) fn draws_faults(&self) -> bool {
+        self.options.common.script.is_none() && !self.kinds.is_empty()
     }
 
     /// Returns the run if it does not pass.
@@ -44,8 +41,20 @@ impl Runner {
             let timeout = (start.elapsed() * SLOWDOWN_MAX).max(TIMEOUT_MIN);
             self.limits.set(Limits { timeout, ..limits });
         }
+        if let Some(writes) = trial.kubernetes {
+            say!(
+                "kube-apiserver is the client; faults will hit its {} writes for the tests",
+                writes.count()
+            );
+            let limits = self.limits.get();
+            // The steps wait for their writes, however late these come.
+            let faults = self.setup.duration.filter(|it| *it != DEFAULT_DURATION);
+            self.limits.set(Limits { faults: faults.unwrap_or(limits.timeout), ..limits });
+            self.kubernetes.get_or_init(|| writes);
+        }
+        let is_single = options.seeds.end - options.seeds.start == 1;
         let has_fixed_ports = options.port.is_some() || trial.has_own_servers;
-        if options.service && options.jobs.is_none() && !has_fixed_ports {
+        if options.service && options.jobs.is_none() && !has_fixed_ports && !is_single {
             let copies = try_join_all((0..SERVICE_JOBS).map(|_| run())).await?;
             if copies.iter().all(|copy| copy.verdict == Verdict::Pass) {
                 say!("{SERVICE_JOBS} copies work side by side; --jobs sets another number");

@@ -13,7 +13,7 @@ use super::trial::Limits;
 use crate::cli::Run;
 use crate::script::Step;
 use crate::testbed::Targets;
-use crate::{POLL, PROGRAM};
+use crate::{POLL, PROGRAM, kubernetes};
 
 /// A program may create its watch first, and read the keys afterwards.
 const GAP_GRACE: Duration = Duration::from_millis(500);
@@ -90,9 +90,16 @@ impl<'a> Judge<'a> {
 
     async fn final_violation(&self) {
         let is_final = |it: &Finding| FINAL.iter().any(|check| check.name() == it.checker);
-        while !self.injector().monitor(|it| it.violations()).iter().any(is_final) {
+        while self.serves_kubernetes()
+            || !self.injector().monitor(|it| it.violations()).iter().any(is_final)
+        {
             sleep(FINAL_POLL).await;
         }
+    }
+
+    /// If so, switches off the checks of calls, because kube-apiserver is not under test.
+    pub(super) fn serves_kubernetes(&self) -> bool {
+        self.injector().monitor(|it| kubernetes::is_client(it).then(|| it.ignore_calls())).is_some()
     }
 
     async fn recovery(&self) -> Vec<Finding> {

@@ -8,7 +8,7 @@ mod shrink;
 mod summary;
 mod trial;
 
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell};
 use std::fs;
 use std::time::{Duration, Instant};
 
@@ -22,7 +22,8 @@ use tokio::time::timeout;
 use self::summary::Summary;
 use self::trial::{Limits, Trial};
 use crate::cli::{self, Setup};
-use crate::script::{self, Kind};
+use crate::kubernetes::Writes;
+use crate::script::{self, Kind, Step};
 use crate::{Invalid, Result};
 
 const DEFAULT_DURATION: Duration = Duration::from_secs(10);
@@ -35,9 +36,10 @@ struct Runner {
     options: cli::Run,
     setup: Setup,
     kinds: Vec<Kind>,
-    /// The run without faults may change these two.
+    /// The run without faults may change the remaining fields.
     limits: Cell<Limits>,
     jobs: Cell<usize>,
+    kubernetes: OnceCell<Writes>,
 }
 
 pub(crate) async fn run(options: cli::Run, interrupt: Stop) -> Result<Verdict> {
@@ -108,7 +110,14 @@ impl Runner {
             recovery: options.recovery,
             timeout: options.timeout.unwrap_or(DEFAULT_TIMEOUT),
         };
-        Ok(Self { options, setup, kinds, limits: limits.into(), jobs: jobs.into() })
+        Ok(Self {
+            options,
+            setup,
+            kinds,
+            limits: limits.into(),
+            jobs: jobs.into(),
+            kubernetes: OnceCell::new(),
+        })
     }
 
     fn jobs(&self) -> usize {
@@ -117,15 +126,19 @@ impl Runner {
 
     async fn try_seed(&self, seed: u64) -> Result<Trial> {
         let Setup { script, members, duration, .. } = &self.setup;
-        let steps = match self.options.common.script {
-            Some(_) => script.steps(*members, *duration, seed)?,
-            None => script::draw(&self.kinds, *members, self.limits.get().faults, seed)?,
+        let steps = match (&self.options.common.script, self.kubernetes.get()) {
+            (Some(_), _) => script.steps(*members, *duration, seed)?,
+            (None, Some(writes)) => {
+                let parse = |line: &String| Step::parse(1, line, *members, seed);
+                writes.draw(&self.kinds, seed).iter().map(parse).collect::<Result<_, _>>()?
+            }
+            (None, None) => script::draw(&self.kinds, *members, self.limits.get().faults, seed)?,
         };
         self.trial(seed, steps).await
     }
 
     async fn campaign(&self, runs: &mut Vec<Run>, summary: &mut Summary) -> Result {
-        if self.needs_baseline()
+        if self.draws_faults()
             && let Some(trial) = self.baseline().await?
         {
             self.announce("without faults", &trial, runs);
@@ -174,7 +187,7 @@ impl Runner {
     /// Most test suites fail under some random fault, so only a finding about the client ends the search.
     fn ends_campaign(&self, trial: &Trial) -> bool {
         let is_final = match trial.verdict {
-            Verdict::Violation => trial.client_findings > 0 || !self.needs_baseline(),
+            Verdict::Violation => trial.client_findings > 0 || !self.draws_faults(),
             verdict => verdict == Verdict::HarnessError,
         };
         (is_final || trial.journal.call_count == 0) && !self.options.keep_going
@@ -208,16 +221,16 @@ impl Runner {
                 .await
                 .unwrap_or(Ok(()))?;
         }
-        if let Some(shrunk) = &shrunk {
-            self.attach_shrunk(run, failed, shrunk)?;
-            shrunk.steps.iter().for_each(|(step, _)| say!("  {}", step.text));
-            if shrunk.steps.is_empty() {
+        let (steps, count) = self.most_reliable(shrunk.as_ref().unwrap_or(failed), failed).await?;
+        if shrunk.is_some() || (count.is_some() && !steps.is_empty()) {
+            self.attach_steps(run, failed, &steps)?;
+            steps.iter().for_each(|step| say!("  {}", step.text));
+            if steps.is_empty() {
                 say!("  the command also fails without these steps");
             }
         }
         say!("replay: {}", run.replay);
-        if self.options.replays > 0 {
-            let count = self.replay(shrunk.as_ref().unwrap_or(failed), failed).await?;
+        if let Some(count) = count {
             let sentence =
                 format!("{count} of {} replays reproduced the failure", self.options.replays);
             say!("{sentence}");

@@ -10,6 +10,9 @@ use reports::{
 };
 
 use super::trial::Trial;
+use crate::kubernetes::Object;
+
+const RECIPES: &str = include_str!("../../../../docs/test/client-checks.md");
 
 /// The table of events has this many calls before the finding, and as many after it.
 const CALLS_AROUND: usize = 10;
@@ -71,7 +74,7 @@ impl Trial {
             timeline: Timeline { end_us, lanes },
             focus: Some((found_us.saturating_sub(FOCUS_US), (found_us + FOCUS_US).min(end_us))),
             plot: self.plot(found_us),
-            sections: Vec::from_iter(output),
+            sections: recipe(&finding.checker).into_iter().chain(output).collect(),
             left_out: Vec::from_iter(
                 (omitted > 0).then(|| format!("{omitted} calls in the middle of the run")),
             ),
@@ -101,18 +104,39 @@ impl Trial {
     /// One lane for each kind of call.
     fn call_lanes(&self) -> impl Iterator<Item = Lane> {
         let mut lanes = BTreeMap::new();
-        for call in self.journal.calls() {
-            let kind = call.request.split(' ').next().unwrap_or_default();
+        for (kind, call) in self.calls() {
             let lane = lanes.entry(kind).or_insert_with(|| lane(LaneGroup::Client, kind));
             lane.bars.push(bar(
                 call.from,
                 Some(call.to),
                 call.tone,
                 &call.request,
-                &describe(call),
+                &describe(&call),
             ));
         }
         lanes.into_values()
+    }
+
+    /// The calls with the names of their lanes. Of kube-apiserver, only the calls for objects of the tests remain.
+    fn calls(&self) -> impl DoubleEndedIterator<Item = (&str, CallRecord)> {
+        self.journal.calls().filter_map(|call| {
+            let verb = call.request.split(' ').next()?;
+            if self.kubernetes.is_none() {
+                return Some((verb, call.clone()));
+            }
+            let Object { resource, name, is_write } = Object::of(&call.request)?;
+            let is_idle = call.result.ends_with("events: 0")
+                || (name.ends_with('*') && call.tone != Tone::Event);
+            let request = format!("{} {resource} {name}", if is_write { "write" } else { verb });
+            (!is_idle).then(|| (resource, CallRecord { request, ..call.clone() }))
+        })
+    }
+
+    /// Whether the call lost its reply, or concerns a key, a range or a lease that the finding names.
+    fn is_decisive(&self, call: &CallRecord) -> bool {
+        let mut named = self.findings[0].message.split([' ', ',']);
+        let object = call.request.split_once(' ').map(|(_, object)| object);
+        call.result.contains(", but applied: ") || named.any(|word| Some(word) == object)
     }
 
     fn plot(&self, found_us: u64) -> Plot {
@@ -122,16 +146,37 @@ impl Trial {
             cells[column] = text;
             PlotRow { at_us, is_witness: column == 2, cells }
         };
-        let is_before = |call: &&CallRecord| micros(call.to) <= found_us;
-        let before = self.journal.calls().rev().filter(is_before).take(CALLS_AROUND);
-        let after = self.journal.calls().filter(|it| !is_before(it)).take(CALLS_AROUND);
-        let mut rows: Vec<_> =
-            before.chain(after).map(|it| row(micros(it.to), 1, describe(it))).collect();
+        let calls = || self.calls().map(|(_, call)| call);
+        let is_before = |call: &CallRecord| micros(call.to) <= found_us;
+        let mut decisive = 0;
+        let before = calls().rev().filter(is_before).enumerate().filter(|(distance, call)| {
+            let is_shown = self.is_decisive(call) && decisive < CALLS_AROUND;
+            decisive += usize::from(is_shown);
+            is_shown || *distance < CALLS_AROUND
+        });
+        let after = calls().filter(|it| !is_before(it)).take(CALLS_AROUND);
+        let of_call = |call: CallRecord| PlotRow {
+            is_witness: self.is_decisive(&call),
+            ..row(micros(call.to), 1, describe(&call))
+        };
+        let mut rows: Vec<_> = before.map(|(_, call)| call).chain(after).map(of_call).collect();
         rows.extend(self.faults().map(|it| row(micros(it.from), 0, it.text.clone())));
         rows.push(row(found_us, 2, self.findings[0].message.clone()));
         rows.sort_by_key(|row| row.at_us);
         Plot { actors, rows, left_out: 0 }
     }
+}
+
+/// The manual's section on a check.
+fn recipe(check: &str) -> Option<Section> {
+    let section = RECIPES.split_once(&format!("\n## {check}\n"))?.1.split("\n## ").next()?;
+    let lines = section.lines().filter(|line| !line.is_empty() && !line.starts_with("```"));
+    let rows = lines.map(|line| vec![line.replace('\t', "\u{a0}\u{a0}\u{a0}\u{a0}")]).collect();
+    Some(Section {
+        title: "Recipe".to_owned(),
+        note: format!("From docs/test/client-checks.md#{check} in detcd's manual."),
+        table: Table { columns: vec![check.to_owned()], rows },
+    })
 }
 
 fn describe(call: &CallRecord) -> String {

@@ -12,6 +12,7 @@ use super::Runner;
 use super::trial::Trial;
 use crate::Result;
 use crate::cli::quoted;
+use crate::script::Step;
 
 const SCENARIO: &str = "faults";
 
@@ -21,6 +22,13 @@ impl Runner {
     }
 
     pub(super) fn script(&self, trial: &Trial) -> String {
+        self.script_of(trial.steps.iter().map(|(step, outcome)| match outcome {
+            Ok(()) => step.text.clone(),
+            Err(reason) => format!("{}  # no effect: {reason}", step.text),
+        }))
+    }
+
+    fn script_of(&self, steps: impl Iterator<Item = String>) -> String {
         let mut lines = vec![
             format!("members {}", self.setup.members),
             format!("duration {}", Span(self.limits.get().faults)),
@@ -29,29 +37,26 @@ impl Runner {
             Promise::Always(condition) => format!("always {condition}"),
             Promise::Eventually(condition) => format!("eventually {condition}"),
         }));
-        lines.extend(trial.steps.iter().map(|(step, outcome)| match outcome {
-            Ok(()) => step.text.clone(),
-            Err(reason) => format!("{}  # no effect: {reason}", step.text),
-        }));
+        lines.extend(steps);
         lines.join("\n") + "\n"
     }
 
-    /// Saves the steps of `shrunk`, and makes them the replay of `run`.
-    pub(super) fn attach_shrunk(&self, run: &mut Run, failed: &Trial, shrunk: &Trial) -> Result {
+    /// Saves the steps, and makes them the replay of `run`.
+    pub(super) fn attach_steps(&self, run: &mut Run, failed: &Trial, steps: &[Step]) -> Result {
         const ENDING: &str = "-shrunk.txt";
         let path = self.path(run.seed, ENDING);
-        fs::write(&path, self.script(shrunk))?;
+        fs::write(&path, self.script_of(steps.iter().map(|step| step.text.clone())))?;
         run.replay = replay_command(run.seed, Some(&path), &self.options.report_dir);
-        let rows = shrunk.steps.iter().map(|(step, _)| vec![step.text.clone()]).collect();
-        let size = |trial: &Trial| match trial.steps.len() {
+        let rows = steps.iter().map(|step| vec![step.text.clone()]).collect();
+        let size = |count| match count {
             1 => "1 step".to_owned(),
             count => format!("{count} steps"),
         };
         run.story.get_or_insert_default().shrunk = Some(Shrunk {
             script: reports::failure_name(SCENARIO, run.seed) + ENDING,
             seed: run.seed,
-            before: size(failed),
-            after: size(shrunk),
+            before: size(failed.steps.len()),
+            after: size(steps.len()),
             faults: Table { columns: vec!["step".to_owned()], rows },
         });
         Ok(())

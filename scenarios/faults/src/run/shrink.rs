@@ -29,10 +29,30 @@ impl Runner {
         }
     }
 
-    /// Returns how many replays of `trial` have the finding of `failed`.
-    pub(super) async fn replay(&self, trial: &Trial, failed: &Trial) -> Result<u8> {
-        let replays = stream::iter(0..self.options.replays)
-            .map(|_| self.trial(trial.seed, trial.planned_steps()));
+    /// Chooses between the steps of `trial` and their form with calls as triggers. Also returns how many replays have
+    /// the finding of `failed`, unless replays are off.
+    pub(super) async fn most_reliable(
+        &self,
+        trial: &Trial,
+        failed: &Trial,
+    ) -> Result<(Vec<Step>, Option<u8>)> {
+        let (timed, tied) = (trial.planned_steps(), trial.tied_steps.clone());
+        if self.options.replays == 0 {
+            return Ok((timed, None));
+        }
+        let of_tied = self.replay(&tied, failed).await?;
+        if of_tied < self.options.replays && texts(&tied) != texts(&timed) {
+            let of_timed = self.replay(&timed, failed).await?;
+            if of_timed > of_tied {
+                return Ok((timed, Some(of_timed)));
+            }
+        }
+        Ok((tied, Some(of_tied)))
+    }
+
+    async fn replay(&self, steps: &[Step], failed: &Trial) -> Result<u8> {
+        let replays =
+            stream::iter(0..self.options.replays).map(|_| self.trial(failed.seed, steps.to_vec()));
         let count = |count, it: Trial| async move { Ok(count + u8::from(it.fails_like(failed))) };
         replays.buffer_unordered(self.jobs()).try_fold(0, count).await
     }

@@ -25,7 +25,7 @@ struct Groups(BTreeMap<(String, String), (Finding, Vec<u64>)>);
 impl Summary {
     pub(super) fn add(&mut self, trial: &Trial) {
         for (check, had_chance) in &trial.chances {
-            *self.chances.entry(check.name()).or_default() += usize::from(*had_chance);
+            *self.chances.entry(check).or_default() += usize::from(*had_chance);
         }
         if trial.verdict != Verdict::Violation {
             return;

@@ -1,6 +1,7 @@
 //! Runs the command once, and gives the verdict.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::process::ExitStatus;
 use std::rc::Rc;
 use std::time::Duration;
@@ -16,6 +17,7 @@ use tokio::time::{sleep, timeout};
 
 use super::Runner;
 use super::judge::Judge;
+use crate::kubernetes::Writes;
 use crate::program::Program;
 use crate::script::Step;
 use crate::stand_in::{Servers, write_scripts};
@@ -26,7 +28,7 @@ use crate::{Invalid, Result};
 const WIND_DOWN: Duration = Duration::from_secs(15);
 const SILENCE_WARNING: Duration = Duration::from_secs(20);
 const NO_CALL: &str = "the command made no call; it must connect to ETCD_ENDPOINTS or to --port, \
-                       or start `etcd` from its PATH, and `go test` needs -count=1";
+                       or start `etcd` from its PATH";
 const NO_START: &str = "the condition of --start-when never held";
 const INVARIANT: &str = "invariant";
 const INVARIANT_TIME: Duration = Duration::from_secs(60);
@@ -44,13 +46,18 @@ pub(super) struct Limits {
 pub(super) struct Trial {
     pub(super) seed: u64,
     pub(super) steps: Vec<(Step, Outcome)>,
+    /// The same steps, with calls as triggers instead of times.
+    pub(super) tied_steps: Vec<Step>,
     pub(super) verdict: Verdict,
     pub(super) findings: Vec<Finding>,
     /// How many of the first findings are about the client. The others only say that the command failed.
     pub(super) client_findings: usize,
-    pub(super) chances: Vec<(Check, bool)>,
+    /// Whether each check had a chance to fire.
+    pub(super) chances: BTreeMap<&'static str, bool>,
     /// Whether the command has started its own `etcd`.
     pub(super) has_own_servers: bool,
+    /// Set if kube-apiserver was a client.
+    pub(super) kubernetes: Option<Writes>,
     /// The journal and the roles are those of the cluster with the first finding, or else of the busiest.
     pub(super) journal: Journal,
     pub(super) lasted: Duration,
@@ -109,6 +116,11 @@ impl Runner {
         }
         join_all(judges.iter().map(|judge| judge.targets.cluster.stop())).await;
 
+        let tie = |step: &Step| {
+            let trigger = shown(&judges).injector().anchor(&step.text)?;
+            step.tied_to(&trigger, self.setup.members, seed)
+        };
+        trial.tied_steps = steps.iter().map(|step| tie(step).unwrap_or(step.clone())).collect();
         let best =
             |at: usize| outcomes.iter().filter_map(|all| all.get(at).cloned()).reduce(Outcome::or);
         let outcomes = (0..steps.len()).filter_map(best);
@@ -169,15 +181,18 @@ impl Runner {
         };
         let has_begun = doubt.is_none();
         for judge in if used.is_empty() { vec![&judges[0]] } else { used } {
+            if judge.serves_kubernetes() {
+                judge
+                    .injector()
+                    .monitor(|it| trial.kubernetes.get_or_insert_default().add(&it.journal));
+            }
             let (findings, unrepaired) = judge.findings(matches!(end, End::Exited(_)));
             trial.findings.extend(findings);
             doubt = doubt.or(unrepaired.map(|Finding { checker, message, .. }| {
                 format!("the command exited before it recovered: {checker}: {message}")
             }));
-            let chances = judge.injector().monitor(|it| it.chances());
-            trial.chances.resize(chances.len(), (Check::ExitStatus, false));
-            for (all, (check, had_chance)) in trial.chances.iter_mut().zip(chances) {
-                *all = (check, all.1 || had_chance);
+            for (check, had_chance) in judge.injector().monitor(|it| it.chances()) {
+                *trial.chances.entry(check.name()).or_default() |= had_chance;
             }
         }
         trial.client_findings = trial.findings.len();

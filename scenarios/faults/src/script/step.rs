@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use client_faults::{ClientFault, ClientFaultKind, Trigger};
+use client_faults::{ClientFault, ClientFaultKind, Filter, Trigger};
 use scenario_language::{Cursor, LinkEnd, LinkFault, LinkFaultKind, Parsed, Scope, Split, Who};
 use sim_random::dice::Dice;
 use sim_random::{Stream, Streams};
 
+/// Only this tool knows the error, because the errors of `client-faults` are a closed set.
+const DEADLINE_EXCEEDED: &str = "fail-call with deadline-exceeded";
 const CLUSTER_VERBS: [&str; 13] = [
     "kill",
     "restart",
@@ -29,16 +31,20 @@ pub(crate) struct Step {
     pub(crate) text: String,
     /// `None` means at once.
     pub(crate) trigger: Option<Trigger>,
+    /// The time between the trigger and the fault.
+    pub(crate) wait: Duration,
     /// The name of the fault.
     pub(crate) verb: &'static str,
     pub(crate) fault: Fault,
-    /// Depends only on the seed and the text, so that shrinking keeps the choices of the remaining steps.
+    /// Depends only on the seed and the words of the fault, so that the choices stay if other steps or the trigger
+    /// change.
     pub(crate) dice: Dice,
 }
 
 #[derive(Debug, Clone)]
 pub(crate) enum Fault {
     Client(ClientFault),
+    ExceedDeadlines(Filter, Option<Duration>),
     Cluster(ClusterFault),
     PauseProgram(Duration),
 }
@@ -63,19 +69,24 @@ pub(crate) enum ClusterFault {
 
 impl Step {
     pub(crate) fn parse(number: usize, text: &str, members: usize, seed: u64) -> Parsed<Self> {
-        let line = &mut super::cursor(number, text)?;
+        super::cursor(number, text)?;
         let words: Vec<_> = text.split('#').next().unwrap_or_default().split_whitespace().collect();
         let text = words.join(" ");
-        let mut dice = Dice::new(Streams::new(seed).source(Stream::Fault, &text));
-        let trigger = Trigger::parse(line, &mut dice)?;
+        let plain = text.replace(DEADLINE_EXCEEDED, "fail-call with timeout");
+        let line = &mut Cursor::new(number, &plain);
+        let dice = |words: &str| Dice::new(Streams::new(seed).source(Stream::Fault, words));
+        let trigger = Trigger::parse(line, &mut dice(&text))?;
+        let waits = matches!(trigger, Some(Trigger::After(..))) && line.take("wait");
+        let wait = if waits { line.duration()? } else { Duration::ZERO };
         let verbs = ClientFaultKind::ALL.iter().map(|kind| kind.name()).chain(CLUSTER_VERBS);
         let verb = line.one_of("a fault", &verbs.collect::<Vec<_>>(), |verb| verb)?;
         let fault = if let Some(kind) = ClientFaultKind::of(verb) {
-            Fault::Client(ClientFault::parse(
-                kind,
-                trigger.as_ref().unwrap_or(&Trigger::NOW),
-                line,
-            )?)
+            match ClientFault::parse(kind, trigger.as_ref().unwrap_or(&Trigger::NOW), line)? {
+                ClientFault::Calls(_, filter, lasting) if plain != text => {
+                    Fault::ExceedDeadlines(filter, lasting)
+                }
+                fault => Fault::Client(fault),
+            }
         } else if verb == "pause" && line.take("program") {
             Fault::PauseProgram(line.lasting()?)
         } else {
@@ -89,7 +100,14 @@ impl Step {
             Fault::Cluster(cluster_fault(verb, &scope, line)?)
         };
         line.end()?;
-        Ok(Self { text, trigger, verb, fault, dice })
+        let dice = dice(&text[text.find(verb).unwrap_or_default()..]);
+        Ok(Self { text, trigger, wait, verb, fault, dice })
+    }
+
+    /// The same fault with another trigger, if this step has a time.
+    pub(crate) fn tied_to(&self, trigger: &str, members: usize, seed: u64) -> Option<Self> {
+        let (_time, fault) = self.text.strip_prefix("at ")?.split_once(' ')?;
+        Self::parse(1, &format!("{trigger} {fault}"), members, seed).ok()
     }
 
     pub(crate) fn without_effect(&self, reason: &str) -> String {
