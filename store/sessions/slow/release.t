@@ -4,6 +4,7 @@ The archive that store/packaging/build writes has the layout of etcd's archive (
   $ (cd "$dist" && sha256sum --check SHA256SUMS)
   detcd-v*-linux-*.tar.gz: OK (glob)
   detcd_*.deb: OK (glob)
+  detcd_faults-*-py3-none-manylinux*.musllinux*.whl: OK (glob)
   $ mkdir empty && tar -xzf "$dist"/*.tar.gz --strip-components=1 && mv etcd etcdctl etcdutl README.md empty/
 
 The programs need no library (contract S93).
@@ -23,3 +24,10 @@ A container runtime would provide /etc/hosts and the devices.
   OK
   $ ls image/var/lib/etcd
   member
+
+The image also has detcd-faults, which needs no shell to serve a cluster.
+
+  $ start faults chroot image /usr/local/bin/detcd-faults serve
+  $ eventually grep -q '^# Ready' faults.log
+  $ (. ./faults.log && chroot image /usr/local/bin/etcdctl put a 1)
+  OK

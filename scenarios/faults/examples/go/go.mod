@@ -2,7 +2,12 @@ module examples
 
 go 1.26.8
 
-require go.etcd.io/etcd/client/v3 v3.7.4
+require (
+	detcdfaults v0.0.0
+	go.etcd.io/etcd/client/v3 v3.7.4
+)
+
+replace detcdfaults => ../../go
 
 require (
 	github.com/coreos/go-semver v0.3.1 // indirect

@@ -1,8 +1,11 @@
-"""Run with: detcd-faults run --faults none --seeds 0 -- pytest"""
+"""Install pytest and the wheel of detcd-faults, and run: pytest
+
+With detcd-faults in PATH, this works without the wheel:
+PYTHONPATH=../../python pytest -p detcd_faults
+"""
 
 import base64
 import json
-import os
 import threading
 from collections.abc import Iterator
 from typing import Any
@@ -10,50 +13,50 @@ from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
 import pytest
+from detcd_faults import Cluster
 
-ETCD = os.environ["ETCD_ENDPOINTS"].split(",")[0]
-CONTROL = os.environ["DETCD_FAULTS_URL"]
 KEY = "/services/web/1"
 ENCODED_KEY = base64.b64encode(KEY.encode()).decode()
 
 
 @pytest.mark.usefixtures("service")
-def test_registers_again_after_lost_lease() -> None:
-    first = wait_for_lease()
-    post(f"{CONTROL}/v1/faults", step="expire-lease below /services/")
-    assert wait_for_lease() != first
+def test_registers_again_after_lost_lease(detcd: Cluster) -> None:
+    first = wait_for_lease(detcd)
+    detcd.inject("expire-lease below /services/")
+    assert wait_for_lease(detcd) != first
 
 
 @pytest.fixture
-def service() -> Iterator[None]:
+def service(detcd: Cluster) -> Iterator[None]:
     stop = threading.Event()
-    thread = threading.Thread(target=serve, args=(stop,))
+    thread = threading.Thread(target=serve, args=(detcd.endpoints[0], stop))
     thread.start()
     yield
     stop.set()
     thread.join()
 
 
-def serve(stop: threading.Event) -> None:
+def serve(etcd: str, stop: threading.Event) -> None:
     lease = None
     while not stop.wait(0.5):
         try:
-            if lease is None or not renew(lease):
-                lease = post(f"{ETCD}/v3/lease/grant", TTL=3)["ID"]
-                post(f"{ETCD}/v3/kv/put", key=ENCODED_KEY, lease=lease)
+            if lease is None or not renew(etcd, lease):
+                lease = post(f"{etcd}/v3/lease/grant", TTL=3)["ID"]
+                post(f"{etcd}/v3/kv/put", key=ENCODED_KEY, lease=lease)
         except OSError as error:
             print(error)
             lease = None
 
 
-def renew(lease: str) -> bool:
+def renew(etcd: str, lease: str) -> bool:
     # The reply for a lost lease has no TTL.
-    return "TTL" in post(f"{ETCD}/v3/lease/keepalive", ID=lease).get("result", {})
+    return "TTL" in post(f"{etcd}/v3/lease/keepalive", ID=lease).get("result", {})
 
 
-def wait_for_lease() -> int:
-    post(f"{CONTROL}/v1/wait", condition=f"key {KEY} exists", timeout="10s")
-    return int(post(f"{ETCD}/v3/kv/range", key=ENCODED_KEY)["kvs"][0]["lease"])
+def wait_for_lease(detcd: Cluster) -> int:
+    detcd.wait(f"key {KEY} exists", timeout=10)
+    response = post(f"{detcd.endpoints[0]}/v3/kv/range", key=ENCODED_KEY)
+    return int(response["kvs"][0]["lease"])
 
 
 def post(url: str, **body: object) -> Any:

@@ -1,0 +1,3 @@
+module detcdfaults
+
+go 1.21

@@ -1,0 +1,12 @@
+"""Without this hook, the wheel would claim to run on every platform."""
+
+import os
+from typing import Any
+
+from hatchling.builders.hooks.plugin.interface import BuildHookInterface
+
+
+class PlatformHook(BuildHookInterface):
+    def initialize(self, version: str, build_data: dict[str, Any]) -> None:
+        build_data["pure_python"] = False
+        build_data["tag"] = f"py3-none-{os.environ['WHEEL_PLATFORM']}"
