@@ -84,3 +84,13 @@ fn a_command_checks_an_invariant_after_the_run() {
     run("put; touch $TMPDIR/done", 0, "1 passed");
     run("put", 1, "invariant: the command of --check failed");
 }
+
+#[test]
+fn the_replay_names_the_call_before_a_fault() {
+    let folder = Folder::with_script("duration 60m\nat 1s lose-reply");
+    let program = "while put; do sleep 0.05; done; exit 1";
+    folder.run("--seeds 0 --shrink 0s --script script", program, 1, "3 of 3 replays");
+    let script = folder.read("out/faults-0-shrunk.txt");
+    let words = Vec::from_iter(script.lines().last().unwrap().split(' '));
+    assert!(matches!(words[..], ["after", _, "put", "wait", _, "lose-reply"]), "{script}");
+}

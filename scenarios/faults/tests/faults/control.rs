@@ -23,6 +23,8 @@ fn faults_hit_the_json_gateway() {
     assert_eq!(put("YWE=").1["message"], "etcdserver: request timed out");
     assert_eq!(put("Yw==").1["message"], "etcdserver: too many requests");
     assert!(served.holds("key aa exists") && served.holds("key c is-missing"));
+    served.inject("on first put fail-call with deadline-exceeded");
+    assert_eq!(put("Yw==").1["code"], tonic::Code::DeadlineExceeded as i32);
     assert_eq!(put("Yw==").0, 200);
     assert!(!served.holds("key c is-missing"));
 }

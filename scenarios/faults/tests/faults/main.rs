@@ -5,6 +5,7 @@
 mod campaigns;
 mod control;
 mod folder;
+mod like_etcd;
 mod members;
 mod run;
 mod served;
