@@ -40,9 +40,9 @@ pub(crate) struct Common {
     /// The size of the cluster: 1, 3 or 5 [default: 3]
     #[arg(long, value_parser = |it: &str| script::parse(it, script::members))]
     members: Option<usize>,
-    /// How long faults are injected, from the first call on [default for run: 10s]
+    /// How long faults are injected, from the first call on [default for run: 10s, or as long as a run without faults]
     #[arg(long, value_parser = duration)]
-    duration: Option<Duration>,
+    pub(crate) duration: Option<Duration>,
     /// Serves TLS; ETCD_CACERT names the CA
     #[arg(long)]
     tls: bool,

@@ -89,6 +89,24 @@ fn a_replaced_lease_must_end() {
     });
 }
 
+#[test]
+fn a_lease_that_was_renewed_before_its_replacement_is_no_leak() {
+    let program = |it: Machine<()>| async move {
+        let id = it
+            .client()
+            .lease()
+            .lease_grant(LeaseGrantRequest { ttl: 60, id: 0 })
+            .await?
+            .into_inner()
+            .id;
+        it.client().kv().put(PutRequest { lease: id, ..PutRequest::new("/s/web", "up") }).await?;
+        sleep(Duration::from_secs(4)).await;
+        _ = timeout(2 * PAUSE, keep_alive(it.client(), id)).await;
+        service(it.client(), fixed_key, false).await
+    };
+    checked("renewed", "").recovery_limit(PATIENCE).program("p", program).run();
+}
+
 async fn write_forever(client: Client) {
     for count in 0..u32::MAX {
         _ = timeout(PATIENCE, client.kv().put(PutRequest::new("/c/k", count.to_string()))).await;
@@ -249,6 +267,20 @@ fn a_compare_and_swap_must_not_be_applied_twice() {
         let insert = |_: &str| "job 7".to_owned();
         swap(client, if has_bug { append } else { insert }, None)
     });
+}
+
+#[test]
+fn a_key_that_is_created_again_is_no_repeated_update() {
+    let program = |it: Machine<()>| async move {
+        let compare = vec![Compare::created_at("/claim", 0)];
+        let success = vec![PutRequest::new("/claim", "me").into()];
+        let claim = TxnRequest { compare, success, failure: vec![] };
+        it.client().kv().txn(claim.clone()).await.unwrap_err();
+        it.client().kv().delete_range(DeleteRangeRequest::key("/claim")).await?;
+        it.client().kv().txn(claim).await?;
+        Ok(())
+    };
+    checked("claim", "on first txn lose-reply").program("p", program).run();
 }
 
 #[test]

@@ -23,8 +23,8 @@ struct Lease {
     keep_alive_sent: Option<Duration>,
     /// The latest successful keep-alive.
     renewed: Option<Duration>,
-    /// Whether one of its keys has moved to another lease.
-    is_replaced: bool,
+    /// When one of its keys has moved to another lease.
+    replaced: Option<Duration>,
 }
 
 /// A key that the client has put with a lease.
@@ -94,7 +94,8 @@ impl Leases {
         if let Some(old) = self.registrations.remove(&put.key) {
             self.keys_by_lease.remove(&(old.lease, put.key.clone()));
             (first_put, was_kept_alive) = (old.first_put, self.is_wanted(&old));
-            self.leases.entry(old.lease).and_modify(|it| it.is_replaced = old.lease != put.lease);
+            let replaced = (old.lease != put.lease).then_some(now);
+            self.leases.entry(old.lease).and_modify(|it| it.replaced = replaced);
         }
         if self.leases.contains_key(&put.lease) && self.registrations.len() < TRACKED_MAX {
             let new = Registration {
@@ -171,6 +172,10 @@ impl Leases {
         })
     }
 
+    pub(super) fn has_replaced(&self) -> bool {
+        self.leases.values().any(|it| it.replaced.is_some())
+    }
+
     pub(super) fn leak(&self, keys: &Keys, journal: &Journal) -> Option<Finding> {
         let (now, last_fault) = (journal.now(), journal.last_fault());
         let attached: BTreeSet<i64> = keys.below(b"").map(|kv| kv.lease).collect();
@@ -180,7 +185,8 @@ impl Leases {
             is_renewed && it.used <= last_fault && !attached.contains(id)
         };
         let idle: Vec<_> = self.leases.iter().filter(is_idle).collect();
-        let message = match idle.iter().find(|(_, it)| it.is_replaced) {
+        let is_outdated = |it: &Lease| it.replaced.is_some() && it.keep_alive_sent > it.replaced;
+        let message = match idle.iter().find(|(_, it)| is_outdated(it)) {
             Some((id, _)) => format!(
                 "the program still renews lease {id:x}, whose keys have moved to another lease"
             ),

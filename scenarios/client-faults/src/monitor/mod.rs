@@ -167,7 +167,7 @@ impl Monitor {
             (Check::UnfencedWrite, any(&|it| it.has_lost_lock)),
             (Check::RepeatedWrite, any(&|it| it.has_lost_reply)),
             (Check::NoBackoff, any(&|it| it.has_failed_call)),
-            (Check::LeaseLeak, any(&|it| it.has_lost_key)),
+            (Check::LeaseLeak, any(&|it| it.has_lost_key || it.leases.has_replaced())),
             (Check::WatchLeak, any(&|it| it.watches.has_broken)),
         ];
         chances.into_iter().filter(|(check, _)| !self.ignored.contains(check)).collect()

@@ -55,11 +55,13 @@ pub(super) struct Updates {
     pub(super) finding: Option<Finding>,
 }
 
-/// The put of a transaction that writes only a key that it compares. A second put may be a marker against repeats.
+/// The put of a transaction that writes only a key that it compares. A second put may be a marker against repeats, and
+/// a put with a lease is a claim.
 fn swap(call: &Call) -> Option<&PutRequest> {
     let (Call::Txn(txn), mut puts) = (call, call.puts()) else { return None };
-    puts.next()
-        .filter(|put| puts.next().is_none() && txn.compare.iter().any(|it| it.key == put.key))
+    puts.next().filter(|put| {
+        put.lease == 0 && puts.next().is_none() && txn.compare.iter().any(|it| it.key == put.key)
+    })
 }
 
 /// The value that `call` replaces if it is a compare-and-swap and succeeds.
@@ -76,6 +78,7 @@ impl Updates {
             let Some(change) = old.and_then(|old| Change::between(old, value)) else { continue };
             if let Some(first) = first
                 && first.change == change
+                && old.is_some_and(|old| !old.is_empty())
                 && (first.at..first.at + RETRY_WINDOW).contains(&exchange.began)
             {
                 let message = format!(

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use futures_util::future::try_join_all;
 use reports::Verdict;
 
+use super::Runner;
 use super::trial::{Limits, Trial};
-use super::{DEFAULT_DURATION, Runner};
 use crate::Result;
 
 /// A service shows within this time whether it works at all.
@@ -37,19 +37,23 @@ impl Runner {
             return Ok(Some(trial));
         }
         say!("without faults: pass (calls: {})", trial.journal.call_count);
-        if options.timeout.is_none() && !options.service {
-            let timeout = (start.elapsed() * SLOWDOWN_MAX).max(TIMEOUT_MIN);
-            self.limits.set(Limits { timeout, ..limits });
+        if !options.service {
+            let (mut limits, took) = (limits, whole_seconds(start.elapsed()));
+            if options.timeout.is_none() {
+                limits.timeout = (took * SLOWDOWN_MAX).max(TIMEOUT_MIN);
+            }
+            if options.common.duration.is_none() {
+                // The steps for Kubernetes wait for their writes, however late these come.
+                let end = if trial.kubernetes.is_some() { limits.timeout } else { trial.lasted };
+                limits.faults = limits.faults.max(whole_seconds(end));
+            }
+            self.limits.set(limits);
         }
         if let Some(writes) = trial.kubernetes {
             say!(
                 "kube-apiserver is the client; faults will hit its {} writes for the tests",
                 writes.count()
             );
-            let limits = self.limits.get();
-            // The steps wait for their writes, however late these come.
-            let faults = self.setup.duration.filter(|it| *it != DEFAULT_DURATION);
-            self.limits.set(Limits { faults: faults.unwrap_or(limits.timeout), ..limits });
             self.kubernetes.get_or_init(|| writes);
         }
         let is_single = options.seeds.end - options.seeds.start == 1;
@@ -63,4 +67,8 @@ impl Runner {
         }
         Ok(None)
     }
+}
+
+fn whole_seconds(time: Duration) -> Duration {
+    Duration::from_secs(time.as_secs())
 }

@@ -47,7 +47,10 @@ pub(crate) async fn run(options: cli::Run, interrupt: Stop) -> Result<Verdict> {
     let mut summary = Summary::default();
     let ended = tokio::select! {
         ended = runner.campaign(&mut runs, &mut summary) => ended,
-        () = interrupt.stopped() => Ok(()),
+        () = interrupt.stopped() => {
+            say!("interrupted");
+            Ok(())
+        }
     };
     if runs.is_empty() {
         // This fails if the folder has other files.
@@ -132,7 +135,11 @@ impl Runner {
                 let parse = |line: &String| Step::parse(1, line, *members, seed);
                 writes.draw(&self.kinds, seed).iter().map(parse).collect::<Result<_, _>>()?
             }
-            (None, None) => script::draw(&self.kinds, *members, self.limits.get().faults, seed)?,
+            (None, None) => {
+                let duration = duration.unwrap_or(DEFAULT_DURATION);
+                let times = (self.limits.get().faults - duration, duration);
+                script::draw(&self.kinds, *members, times, seed)?
+            }
         };
         self.trial(seed, steps).await
     }

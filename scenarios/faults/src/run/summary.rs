@@ -39,7 +39,7 @@ impl Summary {
     pub(super) fn print(&self) {
         self.of_client.print("findings about the client:");
         self.of_command
-            .print("failures without such a finding; the tests may expect a healthy etcd:");
+            .print("failed commands where no check fired; their tests may expect a healthy etcd:");
         let (had, lacked): (Vec<_>, Vec<_>) = self.chances.iter().partition(|(_, runs)| **runs > 0);
         if !had.is_empty() {
             let counts = had.iter().map(|(name, runs)| format!("{name} {runs}"));

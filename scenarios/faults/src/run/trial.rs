@@ -207,9 +207,11 @@ impl Runner {
             End::Exited(status) if !status.success() => {
                 let message = format!("the command failed with {status}");
                 trial.findings.push(Check::ExitStatus.finding(trial.lasted, message));
+                // Only its tests can judge a controller.
+                trial.client_findings += usize::from(trial.kubernetes.is_some());
             }
             End::TimedOut(limit) if has_begun => {
-                let advice = "raise --timeout, or use --service if the command never exits";
+                let advice = "a test hangs, or needs a higher --timeout; use --service if the command never exits";
                 let message = format!("the run did not end within {}: {advice}", Span(limit));
                 trial.findings.push(Finding::new("timeout", message));
             }
@@ -254,7 +256,7 @@ fn shown<'a, 'b>(judges: &'a Judges<'b>) -> &'a Judge<'b> {
 async fn time_out(limit: Duration, judges: &RefCell<Judges<'_>>) {
     sleep(limit.min(SILENCE_WARNING)).await;
     if judges.borrow().iter().all(|judge| judge.call_count() == 0) {
-        say!("still waiting for the first call to ETCD_ENDPOINTS");
+        say!("still waiting for the first call");
     }
     sleep(limit.saturating_sub(SILENCE_WARNING)).await;
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client_faults::{ClientFaultKind, random};
+use client_faults::{ClientFaultKind, Trigger, random};
 use scenario_language::Span;
 use sim_random::dice::Dice;
 use sim_random::{Stream, Streams};
@@ -62,10 +62,11 @@ impl Kind {
     }
 }
 
+/// The steps with a time lie within `duration`, which begins at `latest_start` or earlier.
 pub(crate) fn draw(
     kinds: &[Kind],
     members: usize,
-    duration: Duration,
+    (latest_start, duration): (Duration, Duration),
     seed: u64,
 ) -> Result<Vec<Step>> {
     let mut dice = Dice::new(Streams::new(seed).source(Stream::Fault, "steps"));
@@ -75,7 +76,14 @@ pub(crate) fn draw(
     if lines.iter().any(|line| line.contains(RESTORE)) {
         lines.insert(0, format!("after {} call save-snapshot", dice.pick(&["first", "third"])));
     }
-    lines.iter().map(|line| Ok(Step::parse(1, line, members, seed)?)).collect()
+    let start = dice.millis(0..=latest_start.as_millis() as u64);
+    let delayed = |step: Step| match step.trigger {
+        Some(Trigger::At(time)) => {
+            step.tied_to(&format!("at {}", Span(start + time)), members, seed).unwrap_or(step)
+        }
+        _ => step,
+    };
+    lines.iter().map(|line| Ok(delayed(Step::parse(1, line, members, seed)?))).collect()
 }
 
 #[cfg(test)]
@@ -87,11 +95,23 @@ mod tests {
     #[test]
     fn every_kind_is_drawn_and_parses() {
         let kinds: Vec<Kind> = Kind::all().collect();
-        let steps =
-            (0..200).flat_map(|seed| draw(&kinds, 3, Duration::from_secs(10), seed).unwrap());
+        let times = (Duration::ZERO, Duration::from_secs(10));
+        let steps = (0..200).flat_map(|seed| draw(&kinds, 3, times, seed).unwrap());
         let verbs: BTreeSet<&str> = steps
             .map(|it| if it.text.contains("program") { "pause-program" } else { it.verb })
             .collect();
         assert_eq!(verbs, kinds.iter().map(|kind| kind.0).chain(["save-snapshot"]).collect());
+    }
+
+    #[test]
+    fn the_seeds_reach_every_part_of_a_long_suite() {
+        let (kinds, times) = (Vec::from_iter(Kind::all()), (90, 10));
+        let times = (Duration::from_secs(times.0), Duration::from_secs(times.1));
+        let steps = (0..20).flat_map(|seed| draw(&kinds, 3, times, seed).unwrap());
+        let quarters = steps.filter_map(|step| match step.trigger? {
+            Trigger::At(time) => Some(time.as_secs() / 25),
+            _ => None,
+        });
+        assert_eq!(BTreeSet::from_iter(quarters), (0..4).collect());
     }
 }

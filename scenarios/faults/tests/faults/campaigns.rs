@@ -22,7 +22,7 @@ fn findings_about_the_client_outrank_failed_commands() {
     let text = folder.expect(Folder::with_program(&mut command, program), 1, "0 passed, 3 failed");
     let summary = "findings about the client:
   1 × always: `count b <= 0` does not hold at revision 3: the count is 1 (seeds 3)
-failures without such a finding; the tests may expect a healthy etcd:
+failed commands where no check fired; their tests may expect a healthy etcd:
   2 × exit-status: the command failed with exit status: 1 (seeds 1, 2)";
     assert!(text.contains(summary) && text.contains("page: out/faults-3.html"), "{text}");
 }
