@@ -234,3 +234,24 @@ impl Drop for Responses {
         self.injector.state().watch_streams.remove(&self.id);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Monitor;
+
+    #[tokio::test]
+    async fn no_response_follows_a_disconnect() {
+        let (injector, ends) = (Injector::new(Monitor::default()), Ends { client: 0, member: 1 });
+        let member = Upstream::from_fn(|_| {
+            let response = |watch_id| WatchResponse { watch_id, ..WatchResponse::default() };
+            let responses = stream::iter([1, 2].map(|id| Ok(frames::encode(&response(id)))));
+            Box::pin(async { Response::new(frames::body(responses)) })
+        });
+        let relayed = injector.clone().relay_watches(ends, Request::new(Body::empty()), member);
+        let mut responses = frames::of(relayed.await.into_body());
+        assert!(responses.next().await.is_some());
+        injector.disconnect(ends.member);
+        assert!(responses.next().await.is_none());
+    }
+}
