@@ -77,6 +77,9 @@ pub(crate) struct Run {
     /// The port of the first member, such as 2379; the others take the next ports [default: free ports]
     #[arg(long, value_parser = value_parser!(u16).range(1..=65_530))]
     pub(crate) port: Option<u16>,
+    /// Leaves `etcd` in the command's PATH as it is
+    #[arg(long)]
+    pub(crate) no_stand_in: bool,
     /// Holds the faults back until this condition holds, such as 'key /ready exists'
     #[arg(long, value_name = "CONDITION", value_parser = condition)]
     pub(crate) start_when: Option<Condition>,
@@ -94,7 +97,7 @@ pub(crate) struct Run {
     /// The time that the command has to recover after the faults
     #[arg(long, default_value = "20s", value_parser = duration)]
     pub(crate) recovery: Duration,
-    /// The time that a run may take, besides --duration and --recovery [default: three times the run without faults, or 5m]
+    /// The time that a run may take, besides --duration and --recovery [default: three times the run without faults and at least 1m, or 5m without such a run]
     #[arg(long, value_parser = duration)]
     pub(crate) timeout: Option<Duration>,
     /// Continues with the other seeds after a failure

@@ -3,13 +3,14 @@
 //! kube-apiserver is then the client of the cluster. Only faults that it survives and passes on are of use, and only
 //! the controller's own tests can tell whether they did harm.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
-use client_faults::{CallRecord, Condition, Journal, Monitor};
+use client_faults::{Condition, Journal, Monitor};
 use scenario_language::Span;
 use sim_random::dice::Dice;
 use sim_random::{Stream, Streams};
 
+use crate::Invalid;
 use crate::script::Kind;
 
 const ROOT: &str = "/registry/";
@@ -70,31 +71,39 @@ impl<'a> Object<'a> {
     }
 }
 
-/// For each prefix, how often a run without faults has written below it.
+/// The writes of the tests in a run without faults. Each has a prefix, and its number among all writes below that.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct Writes(BTreeMap<String, u64>);
+pub(crate) struct Writes(BTreeSet<(String, u64)>);
 
 impl Writes {
     /// Adds the writes of one cluster. Steps count the calls of each cluster on their own.
     pub(crate) fn add(&mut self, journal: &Journal) {
-        let mut counts = BTreeMap::<String, u64>::new();
-        let objects = journal.calls().filter_map(|call: &CallRecord| Object::of(&call.request));
-        objects
-            .filter(|it| it.is_write)
-            .for_each(|it| *counts.entry(it.prefix()).or_default() += 1);
-        for (prefix, count) in counts {
-            let known = self.0.entry(prefix).or_default();
-            *known = count.max(*known);
+        let requests = || journal.calls().map(|call| call.request.as_str());
+        let of_tests = |request| Object::of(request).filter(|it| it.is_write).map(|it| it.prefix());
+        for prefix in BTreeSet::from_iter(requests().filter_map(of_tests)) {
+            let start = format!("txn {prefix}");
+            let below = (1..).zip(requests().filter(|request| request.starts_with(&start)));
+            let own = below.filter(|(_, request)| of_tests(request).as_ref() == Some(&prefix));
+            self.0.extend(own.map(|(number, _)| (prefix.clone(), number)));
         }
     }
 
     pub(crate) fn count(&self) -> u64 {
-        self.0.values().sum()
+        self.0.len() as u64
     }
 
     /// Consecutive seeds lose the replies of consecutive writes, so few seeds reach every write.
-    pub(crate) fn draw(&self, kinds: &[Kind], seed: u64) -> Vec<String> {
+    pub(crate) fn draw(&self, kinds: &[Kind], seed: u64) -> Result<Vec<String>, Invalid> {
         let is_wanted = |name: &str| kinds.iter().any(|kind| kind.name() == name);
+        if self.0.is_empty() {
+            let advice = "so choose the faults with --script";
+            return Err(Invalid(format!(
+                "the tests write only resources that kube-apiserver needs itself, {advice}"
+            )));
+        } else if !is_wanted(LOSE_REPLY) && !OF_WATCHES.iter().any(|(name, _)| is_wanted(name)) {
+            let names = "lose-reply, stall-watches or compact-past-watches";
+            return Err(Invalid(format!("for kube-apiserver, --faults must include {names}")));
+        }
         let mut dice = Dice::new(Streams::new(seed).source(Stream::Fault, "kubernetes"));
         let mut steps = Vec::new();
         let mut add = |write: u64, fault: String| {
@@ -105,22 +114,16 @@ impl Writes {
         }
         for (name, word) in OF_WATCHES.into_iter().filter(|(name, _)| is_wanted(name)) {
             let lasting = Span(dice.millis(1_000..=3_000));
-            if dice.percent(70) {
+            if dice.percent(70) || !is_wanted(LOSE_REPLY) {
                 add(dice.between(0..=u32::MAX.into()), format!("{name} {word} {lasting}"));
             }
         }
-        steps
+        Ok(steps)
     }
 
     fn trigger(&self, write: u64) -> Option<String> {
-        let mut rest = write.checked_rem(self.count())?;
-        self.0.iter().find_map(|(prefix, count)| match rest.checked_sub(*count) {
-            Some(later) => {
-                rest = later;
-                None
-            }
-            None => Some(format!("on {} write below {prefix}", client_faults::ordinal(rest + 1))),
-        })
+        let (prefix, number) = self.0.iter().nth(write.checked_rem(self.count())? as usize)?;
+        Some(format!("on {} write below {prefix}", client_faults::ordinal(*number)))
     }
 }
 
@@ -145,10 +148,13 @@ mod tests {
 
     #[test]
     fn consecutive_seeds_lose_the_reply_of_every_write() {
-        let writes = Writes([("/a/".to_owned(), 2), ("/b/".to_owned(), 1)].into());
+        let writes = Writes(
+            [("/a/", 1), ("/a/", 2), ("/b/", 1)].map(|(key, at)| (key.to_owned(), at)).into(),
+        );
         let kinds = Vec::from_iter(Kind::all());
-        let lost = [3, 4, 5].map(|seed| writes.draw(&kinds, seed).remove(0));
+        let lost = [3, 4, 5].map(|seed| writes.draw(&kinds, seed).unwrap().remove(0));
         let due = ["1st write below /a/", "2nd write below /a/", "1st write below /b/"];
         assert_eq!(lost, due.map(|write| format!("on {write} lose-reply")));
+        assert!(writes.draw(&[], 0).is_err() && Writes::default().draw(&kinds, 0).is_err());
     }
 }

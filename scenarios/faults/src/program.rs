@@ -61,7 +61,13 @@ impl Program {
         let mut arguments = command[1..].to_vec();
         if command.starts_with(&["go", "test"].map(str::to_owned)) {
             // Go would otherwise report the cached result of an earlier run.
-            arguments.insert(1, "-count=1".to_owned());
+            // `-C FOLDER` must stay the first flag.
+            let at = match arguments.get(1).map(String::as_str) {
+                Some("-C") => arguments.len().min(3),
+                Some(flag) if flag.starts_with("-C=") => 2,
+                _ => 1,
+            };
+            arguments.insert(at, "-count=1".to_owned());
         }
         let child = Command::new(&command[0])
             .args(arguments)

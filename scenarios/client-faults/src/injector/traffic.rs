@@ -17,7 +17,6 @@ impl Injector {
     /// Writes into one watched range after another, until the faults end at the time `limit` at the latest. The keys and
     /// values end up as they were, so a program that parses them is not disturbed.
     pub async fn write_into_watches(self, admin: Upstream, limit: Duration) {
-        self.sleep_until(Duration::ZERO).await;
         for turn in 0.. {
             tokio::select! {
                 biased;
@@ -25,7 +24,7 @@ impl Injector {
                 () = sleep(PAUSE) => {}
             }
             // A write may fail because of a fault, or because the program has deleted the key.
-            match self.monitor(|it| it.watched(turn)) {
+            match self.monitor(|it| it.watched(turn)).filter(|_| self.has_begun()) {
                 Some((_, Some(key))) => rewrite(key, &admin).await,
                 Some((range, None)) => visit(&range, &admin).await,
                 None => {}

@@ -13,7 +13,7 @@ use super::disk::MemoryDisk;
 use super::network::PeerNetwork;
 use super::observer::Reporter;
 use super::process::{Launch, Process};
-use crate::{Invalid, Result, lock};
+use crate::{Result, lock};
 
 const QUOTA_BYTES: i64 = 256 << 20;
 
@@ -53,7 +53,7 @@ impl Member {
         let port = TcpSocket::new_v4()?;
         port.set_reuseaddr(true)?;
         port.bind((Ipv4Addr::LOCALHOST, wanted).into()).map_err(|error| {
-            Invalid(format!("cannot bind port {wanted}: {error}; stop the program that uses it"))
+            format!("cannot bind port {wanted}: {error}; stop the program that uses it")
         })?;
         let scheme = if tls.has_certificate() { "https" } else { "http" };
         let urls = vec![format!("{scheme}://{}", port.local_addr()?)];

@@ -15,7 +15,7 @@ const SERVICE_TIME: Duration = Duration::from_secs(1);
 const SERVICE_JOBS: usize = 8;
 /// Without `--timeout`, a command may take this many times as long as without faults.
 const SLOWDOWN_MAX: u32 = 3;
-const TIMEOUT_MIN: Duration = Duration::from_secs(30);
+const TIMEOUT_MIN: Duration = Duration::from_secs(60);
 
 impl Runner {
     /// Otherwise, a script or the command itself chooses the faults, and the command may rely on them.

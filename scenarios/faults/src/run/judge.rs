@@ -23,7 +23,9 @@ const FINAL_POLL: Duration = Duration::from_millis(500);
 
 pub(super) struct Judge<'a> {
     pub(super) targets: Targets,
-    faults: Shared<BoxFuture<'static, Vec<Outcome>>>,
+    steps: Vec<Shared<BoxFuture<'static, Outcome>>>,
+    /// Completes when the steps and the traffic have ended.
+    faults: Shared<BoxFuture<'static, ()>>,
     options: &'a Run,
     limits: Limits,
     start: Shared<BoxFuture<'static, ()>>,
@@ -41,16 +43,18 @@ impl<'a> Judge<'a> {
             Some(condition) => injector.hold_until(condition),
             None => async {}.boxed(),
         };
-        let faults = join_all(steps.iter().map(|it| targets.run(it, Some(limits.faults))));
+        let steps =
+            Vec::from_iter(steps.iter().map(|it| targets.run(it, Some(limits.faults)).shared()));
         let traffic = join_all(
             options
                 .traffic
                 .then(|| injector.clone().write_into_watches(cluster.admin(), limits.faults)),
         );
-        let faults = join(faults, traffic).map(|(outcomes, _)| outcomes).boxed().shared();
+        let faults = join(join_all(steps.clone()), traffic).map(drop).boxed().shared();
         let (has_recovered, defects, has_finding) = Default::default();
         Self {
             targets,
+            steps,
             faults,
             options,
             limits,
@@ -80,12 +84,13 @@ impl<'a> Judge<'a> {
 
     /// Waits until all steps have ended.
     pub(super) async fn outcomes(&self) -> Vec<Outcome> {
-        // A step may need a quorum to end, which the suite has taken by stopping its servers.
-        if self.targets.cluster.lacks_member() && timeout(POLL, self.faults.clone()).await.is_err()
-        {
-            return Vec::new();
+        if self.targets.cluster.lacks_member() {
+            // A step that has begun may need a quorum to end, which the suite has taken by stopping its servers.
+            _ = timeout(POLL, self.faults.clone()).await;
+        } else {
+            self.faults.clone().await;
         }
-        self.faults.clone().await
+        self.steps.iter().map(|step| step.peek().cloned().unwrap_or(Ok(()))).collect()
     }
 
     async fn final_violation(&self) {

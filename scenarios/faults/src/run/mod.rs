@@ -133,7 +133,7 @@ impl Runner {
             (Some(_), _) => script.steps(*members, *duration, seed)?,
             (None, Some(writes)) => {
                 let parse = |line: &String| Step::parse(1, line, *members, seed);
-                writes.draw(&self.kinds, seed).iter().map(parse).collect::<Result<_, _>>()?
+                writes.draw(&self.kinds, seed)?.iter().map(parse).collect::<Result<_, _>>()?
             }
             (None, None) => {
                 let duration = duration.unwrap_or(DEFAULT_DURATION);
@@ -151,7 +151,7 @@ impl Runner {
             self.announce("without faults", &trial, runs);
             runs[0].replay = report::command_line();
             trial.last_output(OUTPUT_LINES).iter().for_each(|line| say!("  | {line}"));
-            if trial.verdict == Verdict::Violation {
+            if Check::ALL.iter().any(|check| check.name() == trial.findings[0].checker) {
                 say!("fix this first, or switch the check off with --ignore");
             }
             return Ok(());
@@ -211,6 +211,12 @@ impl Runner {
             && runs.iter().filter(|it| it.verdict == verdict).count() < PAGES_MAX
         {
             run.story = Some(trial.diagnostics(self.script(trial)));
+            // These steps depend on the run without faults, so the seed alone may give others.
+            if Some(self.limits.get().faults) != self.setup.duration {
+                let script = self.path(trial.seed, ".txt");
+                run.replay =
+                    report::replay_command(trial.seed, Some(&script), &self.options.report_dir);
+            }
         }
         runs.push(run);
     }

@@ -28,7 +28,7 @@ use crate::{Invalid, Result};
 const WIND_DOWN: Duration = Duration::from_secs(15);
 const SILENCE_WARNING: Duration = Duration::from_secs(20);
 const NO_CALL: &str = "the command made no call; it must connect to ETCD_ENDPOINTS or to --port, \
-                       or start `etcd` from its PATH";
+                       or start `etcd` from its PATH, and `go test` in a script needs -count=1";
 const NO_START: &str = "the condition of --start-when never held";
 const INVARIANT: &str = "invariant";
 const INVARIANT_TIME: Duration = Duration::from_secs(60);
@@ -98,7 +98,12 @@ impl Runner {
 
     async fn attempt(&self, limits: Limits, seed: u64, steps: Vec<Step>) -> Result<Trial> {
         let mut testbed = Testbed::start(&self.setup, seed).await?;
-        testbed.variables.extend(write_scripts(testbed.folder.path(), &testbed.variables)?);
+        let stands_in = !self.options.no_stand_in;
+        testbed.variables.extend(write_scripts(
+            testbed.folder.path(),
+            &testbed.variables,
+            stands_in,
+        )?);
         let (end, program, judges) = self.supervise(&testbed, limits, &steps).await?;
         let (mut trial, doubt) = self.judge(end, &judges);
 
@@ -121,8 +126,7 @@ impl Runner {
             step.tied_to(&trigger, self.setup.members, seed)
         };
         trial.tied_steps = steps.iter().map(|step| tie(step).unwrap_or(step.clone())).collect();
-        let best =
-            |at: usize| outcomes.iter().filter_map(|all| all.get(at).cloned()).reduce(Outcome::or);
+        let best = |at: usize| outcomes.iter().map(|all| all[at].clone()).reduce(Outcome::or);
         let outcomes = (0..steps.len()).filter_map(best);
         (trial.seed, trial.steps) = (seed, steps.into_iter().zip(outcomes).collect());
         if let Some(failure) = judges.iter().find_map(|judge| judge.targets.cluster.failure()) {

@@ -36,8 +36,7 @@ pub(crate) struct Step {
     /// The name of the fault.
     pub(crate) verb: &'static str,
     pub(crate) fault: Fault,
-    /// Depends only on the seed and the words of the fault, so that the choices stay if other steps or the trigger
-    /// change.
+    /// Depends only on the seed and the text, so that shrinking keeps the choices of the remaining steps.
     pub(crate) dice: Dice,
 }
 
@@ -74,8 +73,8 @@ impl Step {
         let text = words.join(" ");
         let plain = text.replace(DEADLINE_EXCEEDED, "fail-call with timeout");
         let line = &mut Cursor::new(number, &plain);
-        let dice = |words: &str| Dice::new(Streams::new(seed).source(Stream::Fault, words));
-        let trigger = Trigger::parse(line, &mut dice(&text))?;
+        let mut dice = Dice::new(Streams::new(seed).source(Stream::Fault, &text));
+        let trigger = Trigger::parse(line, &mut dice)?;
         let waits = matches!(trigger, Some(Trigger::After(..))) && line.take("wait");
         let wait = if waits { line.duration()? } else { Duration::ZERO };
         let verbs = ClientFaultKind::ALL.iter().map(|kind| kind.name()).chain(CLUSTER_VERBS);
@@ -100,7 +99,6 @@ impl Step {
             Fault::Cluster(cluster_fault(verb, &scope, line)?)
         };
         line.end()?;
-        let dice = dice(&text[text.find(verb).unwrap_or_default()..]);
         Ok(Self { text, trigger, wait, verb, fault, dice })
     }
 

@@ -59,7 +59,7 @@ impl Flags {
         }
         values.retain(|_, value| !value.is_empty());
         if values.contains_key("config-file") {
-            return Err("the stand-in for etcd reads no --config-file; give flags instead".into());
+            return Err("the stand-in for etcd reads no --config-file; give flags instead, or use --no-stand-in".into());
         }
         let name = values.entry("name".to_owned()).or_insert(DEFAULT_NAME.to_owned()).clone();
         values.entry("data-dir".to_owned()).or_insert(format!("{name}.etcd"));

@@ -59,15 +59,23 @@ pub(crate) async fn stand_in(Etcd { folder, arguments }: Etcd, interrupt: Stop) 
 }
 
 /// The socket of `run`, in its private folder.
-struct Socket(File);
+struct Socket {
+    folder: File,
+    path: PathBuf,
+}
 
 impl Socket {
+    const NAME: &str = "servers.sock";
+    const PATH_BYTES_MAX: usize = 100;
+
     fn inside(folder: &Path) -> io::Result<Self> {
-        File::open(folder).map(Self)
+        Ok(Self { folder: File::open(folder)?, path: folder.join(Self::NAME) })
     }
 
-    /// The folder's own path may be too long for a socket.
     fn path(&self) -> PathBuf {
-        format!("/proc/self/fd/{}/servers.sock", self.0.as_raw_fd()).into()
+        if self.path.as_os_str().len() <= Self::PATH_BYTES_MAX {
+            return self.path.clone();
+        }
+        format!("/proc/self/fd/{}/{}", self.folder.as_raw_fd(), Self::NAME).into()
     }
 }

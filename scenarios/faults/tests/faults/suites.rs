@@ -5,6 +5,8 @@ use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
+use tokio::net::TcpSocket;
+
 use crate::folder::Folder;
 
 const ONCE: &str = "--seeds 0 --shrink 0s --replays 0 --script script";
@@ -17,9 +19,14 @@ const START: &str = r#"start() {
 has_key() { post kv/range '{"key":"YQ=="}' | grep '"count":"1"'; }
 "#;
 
+/// The sockets stay bound without listening, so the kernel gives their ports to no other test.
 fn free_ports<const N: usize>() -> [u16; N] {
-    let listeners = [(); N].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    listeners.map(|it| it.local_addr().unwrap().port())
+    [(); N].map(|()| {
+        let socket = Box::leak(Box::new(TcpSocket::new_v4().unwrap()));
+        socket.set_reuseaddr(true).unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        socket.local_addr().unwrap().port()
+    })
 }
 
 #[test]
@@ -30,7 +37,13 @@ fn a_server_keeps_its_data_as_long_as_its_directory() {
         start a {port}; has_key; kill $!; wait $!
         rm -r a.etcd; start a {port}; ! has_key"
     );
-    Folder::with_script("").run(ONCE, &program, 0, "1 passed");
+    Folder::with_script("").run(&format!("{ONCE} --traffic"), &program, 0, "1 passed");
+}
+
+#[test]
+fn the_stand_in_can_be_switched_off() {
+    let program = "put && test ! -e $TMPDIR/bin/etcd";
+    Folder::with_script("").run(&format!("{ONCE} --no-stand-in"), program, 0, "1 passed");
 }
 
 #[test]
@@ -76,7 +89,7 @@ fn the_cluster_can_have_a_fixed_port() {
     folder.run(&flags, &format!("url=:{port}; put"), 0, "3 passed");
     folder.run(&format!("{flags} --jobs 2"), "put", 4, "remove --jobs");
     let _taken = TcpListener::bind(("127.0.0.1", port)).unwrap();
-    folder.run(&flags, "put", 4, "stop the program that uses it");
+    folder.run(&flags, "put", 3, "stop the program that uses it");
 }
 
 #[test]
