@@ -20,7 +20,7 @@ use openraft_rt::{AsyncRuntime, Instant};
 use tonic::body::Body;
 
 use super::connection_limit::Place;
-use super::executor::{Executor, Timer};
+use super::executor::Timer;
 use super::flood_guard::FloodGuard;
 use super::floods::Floods;
 use super::handler::{Answering, Handler};
@@ -28,6 +28,7 @@ use super::header_filter::HeaderFilter;
 use super::paced::Paced;
 use super::preface_timeout::PrefaceTimeout;
 use super::server::ServerOptions;
+use super::streams::{Opener, Streams};
 use super::write_buffer::WriteBuffer;
 use super::write_timeout::WriteTimeout;
 use super::{call, deadline};
@@ -107,9 +108,9 @@ const REFUSED_BY_HTTP2_MAX: usize = 100_000;
 fn builder<R: Runtime>(
     options: &ServerOptions,
     account: &Account,
-    executor: Executor<R>,
-) -> auto::Builder<Executor<R>> {
-    let mut builder = auto::Builder::new(executor);
+    opener: Opener,
+) -> auto::Builder<Opener> {
+    let mut builder = auto::Builder::new(opener);
     builder
         .http1()
         .timer(Timer::<R>::default())
@@ -147,8 +148,8 @@ pub(super) async fn serve<R: Runtime>(
     account: Account,
     report: impl Fn(&str) + Send + 'static,
 ) {
-    let (place, executor) = (Arc::new(place), Executor::<R>::default());
-    let builder = builder(&options, &account, executor.clone());
+    let (place, streams) = (Arc::new(place), Streams::default());
+    let builder = builder::<R>(&options, &account, streams.opener());
     let connection = Box::new(Paced::new(connection, account.clone()));
     let connection = PrefaceTimeout::new(connection, Box::pin(R::sleep(options.opening_timeout)));
     let patience = options.write_timeout;
@@ -188,7 +189,7 @@ pub(super) async fn serve<R: Runtime>(
         }
         given_up.as_mut().poll(context).map(Ok)
     });
-    let result = buffer.drive(pin!(http), || executor.tasks() > 1).await;
+    let result = buffer.drive(pin!(streams.drive::<R, _>(pin!(http)))).await;
     if let Err(error) = result.unwrap_or_else(|error| Err(error.into())) {
         tracing::debug!(%error, "connection ended");
     } else if let Some(protocol) = after_upgrade.take() {
@@ -198,7 +199,7 @@ pub(super) async fn serve<R: Runtime>(
             R::sleep(PARTING_TIME).await;
         };
         let upgraded = async {
-            buffer.drive(pin!(protocol), || false).await?;
+            buffer.drive(pin!(protocol)).await?;
             buffer.drain().await
         };
         R::select2(R::select2(parting, account.stalled()), upgraded).await;

@@ -3,26 +3,16 @@
 use std::future::Future;
 use std::marker::PhantomData;
 use std::pin::Pin;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use detcd_runtime::Runtime;
-use futures_util::FutureExt;
 use sync_wrapper::SyncFuture;
 
+/// Spawns a task for each future.
 #[derive(Debug, Clone, Default)]
 pub struct Executor<R> {
-    tasks: Arc<AtomicUsize>,
     runtime: PhantomData<fn() -> R>,
-}
-
-impl<R> Executor<R> {
-    /// The number of running tasks of this executor and its clones. hyper runs one task for each HTTP/2 stream.
-    pub(super) fn tasks(&self) -> usize {
-        self.tasks.load(Ordering::Relaxed)
-    }
 }
 
 impl<R: Runtime, F> hyper::rt::Executor<F> for Executor<R>
@@ -31,9 +21,7 @@ where
     F::Output: Send + 'static,
 {
     fn execute(&self, future: F) {
-        let tasks = Arc::clone(&self.tasks);
-        tasks.fetch_add(1, Ordering::Relaxed);
-        drop(R::spawn(future.map(move |_| tasks.fetch_sub(1, Ordering::Relaxed))));
+        drop(R::spawn(future));
     }
 }
 

@@ -2,7 +2,9 @@
 //!
 //! A message begins with its length, so only a whole message can be compressed. gRPC lets each message do without.
 
-use std::io::Write as _;
+use std::future::poll_fn;
+use std::io::{self, Write as _};
+use std::task::Poll;
 
 use bytes::BufMut;
 use flate2::Compression;
@@ -12,6 +14,8 @@ use tonic::Status;
 use tonic::codec::CompressionEncoding;
 use tonic::metadata::{GRPC_CONTENT_TYPE, MetadataMap};
 
+/// Compressing this much takes about a millisecond.
+const PIECE_BYTES: usize = 32 << 10;
 pub(super) const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 
 pub(super) fn of_request(headers: &HeaderMap) -> Result<Option<CompressionEncoding>, Status> {
@@ -38,6 +42,26 @@ pub(super) fn response_headers(metadata: MetadataMap, is_gzip: bool) -> HeaderMa
 pub(super) fn append(message: &[u8], out: &mut Vec<u8>) -> Result<(), Status> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
     encoder.write_all(message)?;
+    finish(encoder, out)
+}
+
+/// Like [`append`], but lets the connection's other calls run between pieces.
+pub(super) async fn append_in_pieces(message: &[u8], out: &mut Vec<u8>) -> Result<(), Status> {
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+    let mut pieces = message.chunks(PIECE_BYTES).peekable();
+    poll_fn(|task| {
+        encoder.write_all(pieces.next().unwrap_or_default())?;
+        if pieces.peek().is_none() {
+            return Poll::Ready(io::Result::Ok(()));
+        }
+        task.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await?;
+    finish(encoder, out)
+}
+
+fn finish(encoder: GzEncoder<Vec<u8>>, out: &mut Vec<u8>) -> Result<(), Status> {
     let compressed = encoder.finish()?;
     out.put_u8(1);
     out.put_u32(super::reply::checked_length(compressed.len(), usize::MAX)?);

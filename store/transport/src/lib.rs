@@ -25,6 +25,7 @@ mod read_ahead;
 mod reply;
 mod reply_stream;
 mod server;
+mod streams;
 mod unary;
 mod verbatim;
 mod write_buffer;

@@ -9,7 +9,7 @@ use detcd_budget::Account;
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Other tasks run after this many bytes. Otherwise one connection would start thousands of calls ahead of them.
+/// A round of `Streams` reads this many bytes. Otherwise one connection would start thousands of calls ahead of others.
 const BURST_BYTES: usize = 32 << 10;
 /// A longer backlog means an outage. Reading then goes on, because pings and reads share the connection.
 const PAUSE_MAX: Duration = Duration::from_secs(1);

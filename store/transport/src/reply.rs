@@ -116,7 +116,7 @@ impl ReplyBody {
             self.append_part(&mut message);
         }
         let mut compressed = Vec::new();
-        super::gzip::append(&message, &mut compressed)?;
+        super::gzip::append_in_pieces(&message, &mut compressed).await?;
         self.compressed = Some(compressed.into());
         Ok(())
     }

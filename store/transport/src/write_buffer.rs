@@ -38,14 +38,11 @@ impl WriteBuffer {
 
     /// Runs `protocol`, which uses a clone of this connection, and sends its writes. Fails if a write fails.
     ///
-    /// If `expects_more` returns true, other tasks run once before the buffer is sent, so that their responses join it.
     /// After this function returns, [`drain`](Self::drain) must send the last writes.
     pub(super) async fn drive<T>(
         &self,
         mut protocol: Pin<&mut impl Future<Output = T>>,
-        expects_more: impl Fn() -> bool,
     ) -> io::Result<T> {
-        let mut has_yielded = false;
         poll_fn(move |task| {
             if let Poll::Ready(output) = protocol.as_mut().poll(task) {
                 return Poll::Ready(Ok(output));
@@ -54,13 +51,8 @@ impl WriteBuffer {
             if inner.buffer.is_empty() {
                 return Poll::Pending;
             }
-            if !has_yielded && expects_more() {
-                has_yielded = true;
-                task.waker().wake_by_ref();
-                return Poll::Pending;
-            }
             ready!(inner.poll_drain(task))?;
-            (inner.buffer, has_yielded) = (Vec::new(), false);
+            inner.buffer = Vec::new();
             if std::mem::take(&mut inner.is_awaited) {
                 task.waker().wake_by_ref();
             }
@@ -175,7 +167,7 @@ mod tests {
             buffer.flush().now_or_never().unwrap().unwrap();
         }
         assert!(far.read_u8().now_or_never().is_none());
-        assert!(buffer.drive(pin!(pending::<()>()), || false).now_or_never().is_none());
+        assert!(buffer.drive(pin!(pending::<()>())).now_or_never().is_none());
         assert_eq!(far.read_u16().now_or_never().unwrap().unwrap(), 0x0102);
     }
 
@@ -183,7 +175,7 @@ mod tests {
     fn a_failed_write_ends_the_protocol() {
         let mut buffer = WriteBuffer::new(Box::new(duplex(64).0));
         buffer.write_u8(1).now_or_never().unwrap().unwrap();
-        assert!(buffer.drive(pin!(pending::<()>()), || false).now_or_never().unwrap().is_err());
+        assert!(buffer.drive(pin!(pending::<()>())).now_or_never().unwrap().is_err());
     }
 
     #[tokio::test]
@@ -197,8 +189,7 @@ mod tests {
             writer.shutdown().await
         });
         let mut received = Vec::new();
-        let (written, read) =
-            join(buffer.drive(writing, || true), far.read_to_end(&mut received)).await;
+        let (written, read) = join(buffer.drive(writing), far.read_to_end(&mut received)).await;
         written.unwrap().and(read).unwrap();
         assert!(received == sent);
     }
