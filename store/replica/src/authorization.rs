@@ -3,6 +3,8 @@
 //! Every member checks the permission for a write again when it applies the write. The permission for a read is checked
 //! only here, on the same applied state that provides the result.
 
+use std::pin::Pin;
+
 use bytes::Bytes;
 use detcd_auth::{Credential, LocalTokens, Owner, Tokens};
 use detcd_machine::{Auth, AuthRejection, Machine, Rejection, Requester};
@@ -86,11 +88,12 @@ impl<R: Runtime> Replica<R> {
     }
 
     /// Checks the permission before and after a read, because it may be revoked during the read.
+    // The future would store `read` twice if it took it by value.
     pub(super) async fn checked<T, E: From<AuthRejection>>(
         &self,
         by: &Requester,
         check: impl Fn(&Machine) -> Result<(), AuthRejection>,
-        read: impl Future<Output = Result<T, E>>,
+        read: Pin<&mut impl Future<Output = Result<T, E>>>,
     ) -> Result<T, E> {
         self.inner.state.with_machine(&check)?;
         let answer = read.await?;

@@ -1,11 +1,13 @@
 //! Reads and writes keys.
 
+use std::pin::pin;
 use std::sync::atomic::AtomicBool;
 
 use detcd_budget::{Account, Charge};
 use detcd_machine::{AuthRejection, Command, Machine, Range, Rejection, Requester, Txn};
 use detcd_runtime::Runtime;
 use detcd_state::{ChargedRange, Delivery, ReadError};
+use futures_util::TryFutureExt;
 
 use crate::{Answer, RangeAnswer, Replica, Unavailable};
 
@@ -86,7 +88,7 @@ impl<R: Runtime> Replica<R> {
         delivery: Delivery,
     ) -> Result<ChargedRange, RangeError> {
         let check = |machine: &Machine| machine.check_range_permitted(by, range);
-        let read = async { Ok(self.inner.state.range_for(range, account, delivery).await?) };
+        let read = pin!(self.inner.state.range_for(range, account, delivery).err_into());
         self.checked(by, check, read).await
     }
 
@@ -105,10 +107,8 @@ impl<R: Runtime> Replica<R> {
     ) -> Result<Answer, RangeError> {
         let check = |machine: &Machine| machine.check_txn_permitted(by, txn);
         loop {
-            let read = async {
-                Ok::<_, RangeError>(self.inner.state.read_txn_for(txn, account, charge).await?)
-            };
-            if let Some(answer) = self.checked(by, check, read).await? {
+            let read = self.inner.state.read_txn_for(txn, account, charge).err_into::<RangeError>();
+            if let Some(answer) = self.checked(by, check, pin!(read)).await? {
                 return Ok(answer);
             }
             // Every attempt to read locally conflicted with a concurrent write, so propose the transaction through

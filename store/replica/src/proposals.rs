@@ -1,5 +1,6 @@
 //! Replicates commands and waits for their results.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
@@ -39,7 +40,8 @@ impl<R: Runtime> Proposals<R> {
         let pending = Pending::begin(&self.meter);
         let timed = self.state.meter().time_proposal::<R>(&command);
         let is_sent = AtomicBool::new(false);
-        let proposing = self.propose_until_done(&by, &command, is_abandoned, &is_sent);
+        // `timeout` would copy an unpinned future several times.
+        let proposing = pin!(self.propose_until_done(&by, &command, is_abandoned, &is_sent));
         let limit = self.leadership.config().request_timeout();
         let proposed = R::timeout(limit, proposing).await.map_err(|_elapsed| {
             if is_sent.load(Relaxed) { Unavailable::Timeout } else { Unavailable::NoLeader }
