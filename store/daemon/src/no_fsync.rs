@@ -55,6 +55,14 @@ impl File for Unsynced<dyn File> {
         self.0.read_at(offset, buffer)
     }
 
+    fn read_cached_at(&self, offset: u64, buffer: &mut [u8]) -> bool {
+        self.0.read_cached_at(offset, buffer)
+    }
+
+    fn prefetch(&self, offset: u64, len: u64) -> bool {
+        self.0.prefetch(offset, len)
+    }
+
     fn read_uncached_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         self.0.read_uncached_at(offset, buffer)
     }

@@ -117,6 +117,10 @@ impl File for Retrying<dyn File> {
         self.inner.read_cached_at(offset, buffer)
     }
 
+    fn prefetch(&self, offset: u64, len: u64) -> bool {
+        self.inner.prefetch(offset, len)
+    }
+
     fn read_uncached_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         read_twice(|| self.inner.read_uncached_at(offset, buffer))
     }

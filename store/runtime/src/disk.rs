@@ -91,6 +91,12 @@ pub trait File: Send + Sync + Debug + 'static {
         let _ = (offset, buffer);
         false
     }
+    /// Asks the device for a range that will soon be read, without waiting for it. Returns false if that was needless,
+    /// because the range begins in memory, or impossible.
+    fn prefetch(&self, offset: u64, len: u64) -> bool {
+        let _ = (offset, len);
+        false
+    }
     /// Like [`Self::read_at`], but reads the device even if the operating system has the data in memory.
     fn read_uncached_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         self.read_at(offset, buffer)

@@ -1,6 +1,7 @@
 //! Names and creates the files of a database, and removes them after their last use.
 
 use std::io::ErrorKind;
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
@@ -162,6 +163,10 @@ impl NamedFile {
 
     pub(super) fn read_cached(&self, offset: u64, buffer: &mut [u8]) -> bool {
         self.file.read_cached_at(offset, buffer)
+    }
+
+    pub(super) fn prefetch(&self, span: Range<usize>) -> bool {
+        self.file.prefetch(span.start as u64, span.len() as u64)
     }
 
     pub(super) fn write(&self, offset: u64, data: &[u8]) -> Result<(), Error> {

@@ -40,6 +40,8 @@ struct State {
     good_reads: Option<u64>,
     hold_syncs: bool,
     syncs_held: usize,
+    is_cold: bool,
+    prefetches: usize,
     /// The limit on the total size of all files, in bytes. `None` means no limit.
     capacity: Option<usize>,
 }
@@ -160,6 +162,16 @@ impl TestDisk {
     /// The number of operations since the last power loss.
     pub fn operations(&self) -> u64 {
         self.state().operations
+    }
+
+    /// Whether prefetches find their data missing from memory.
+    pub fn set_cold(&self, is_cold: bool) {
+        self.state().is_cold = is_cold;
+    }
+
+    /// The number of prefetches since the last call.
+    pub fn take_prefetches(&self) -> usize {
+        std::mem::take(&mut self.state().prefetches)
     }
 
     /// The number of file syncs since the last power loss.
@@ -367,6 +379,12 @@ impl File for TestFile {
             buffer.copy_from_slice(bytes.ok_or(io::ErrorKind::UnexpectedEof)?);
             Ok(())
         })?
+    }
+
+    fn prefetch(&self, _: u64, _: u64) -> bool {
+        let mut state = self.disk.state();
+        state.prefetches += 1;
+        state.is_cold
     }
 
     fn write_at(&self, offset: u64, data: &[u8]) -> io::Result<()> {

@@ -237,6 +237,10 @@ impl File for GuardedFile {
         read(&self.file).read_cached_at(offset, buffer)
     }
 
+    fn prefetch(&self, offset: u64, len: u64) -> bool {
+        self.current().prefetch(offset, len)
+    }
+
     fn read_uncached_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         self.current().read_uncached_at(offset, buffer)
     }

@@ -303,6 +303,13 @@ impl File for DirectoryFile {
     }
 
     #[cfg(target_os = "linux")]
+    fn prefetch(&self, offset: u64, len: u64) -> bool {
+        use rustix::fs::{Advice, fadvise};
+        !self.read_cached_at(offset, &mut [0])
+            && fadvise(&self.file, offset, len.try_into().ok(), Advice::WillNeed).is_ok()
+    }
+
+    #[cfg(target_os = "linux")]
     fn read_uncached_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         super::direct_read::read_at(&self.file, offset, buffer)
     }

@@ -12,6 +12,7 @@ mod copies;
 mod damage;
 mod key_merge;
 mod key_pages;
+mod prefetch;
 mod read;
 mod segment;
 

@@ -26,6 +26,7 @@ impl History {
         mut revisions: &[Revision],
         mut take: impl FnMut(Revision, RowRef<'_>) -> ControlFlow<()>,
     ) -> Result<(), Error> {
+        self.prefetch(revisions);
         while let Some((at, inside)) = self.split_off_segment(&mut revisions) {
             let segment = &self.segments[at];
             if segment.select(inside, |_, block| segment.rows(block, &mut take))?.is_break() {

@@ -105,6 +105,25 @@ async fn every_way_to_read_merges_staged_and_durable_rows() {
 }
 
 #[tokio::test]
+async fn scattered_rows_are_prefetched_unless_the_first_are_in_memory() {
+    let disk = TestDisk::new();
+    let options = Options { sizes: Sizes { row_cache_bytes: 0, ..SIZES }, ..OPTIONS };
+    let storage = open_beside(&disk, options, Some(u64::MAX)).await.unwrap().storage;
+    // Each row fills a block.
+    let row = Row::Tombstone { key: vec![b'k'; 5_000].into() };
+    let all = Vec::from_iter((1..=150).map(|main| Revision { main, sub: 0 }));
+    let puts = all.iter().map(|&revision| Change::Put { revision, row: row.clone() });
+    storage.stage(history(&mut Rng(1), 1).remove(0).last_applied, puts.collect());
+    storage.flush().await.unwrap();
+    let scattered = Vec::from_iter(all.into_iter().step_by(3));
+    for (is_cold, prefetches) in [(true, 50), (false, 8)] {
+        disk.set_cold(is_cold);
+        assert_eq!(storage.fetch(scattered.clone()).await.unwrap().len(), 50);
+        assert_eq!(disk.take_prefetches(), prefetches);
+    }
+}
+
+#[tokio::test]
 async fn rows_being_written_stay_readable_and_staging_goes_on() {
     let history = history(&mut Rng(11), 40);
     let disk = TestDisk::new();
