@@ -17,7 +17,7 @@ const SEEDS_MAX: u64 = 100_000;
 #[command(name = "detcd-faults", version, disable_help_subcommand = true)]
 pub(crate) enum Cli {
     /// Runs a command against a new cluster for each seed, injects faults, and checks the command's calls
-    Run(Run),
+    Run(Box<Run>),
     /// Runs one cluster until Ctrl-C, for manual tests
     Serve(Serve),
     #[command(hide = true)]

@@ -77,7 +77,7 @@ async fn execute(cli: Cli) -> Result<Verdict> {
         tokio::spawn(async move { signal.recv().await.map(|()| interrupt.stop()) });
     }
     match cli {
-        Cli::Run(options) => run::run(options, interrupt).await,
+        Cli::Run(options) => run::run(*options, interrupt).await,
         Cli::Serve(options) => serve::serve(options, interrupt).await,
         Cli::Etcd(options) => stand_in::stand_in(options, interrupt).await.map(|()| Verdict::Pass),
     }
