@@ -57,6 +57,11 @@ pub(super) enum Phase {
 }
 
 impl State {
+    /// The time is read under the lock, so no reply can be later.
+    fn note_beginning(&mut self, step: &str) {
+        self.anchors.began(step, self.monitor.journal.now());
+    }
+
     fn has_begun(&self) -> bool {
         self.monitor.journal.has_started() && !self.faults_are_held
     }
@@ -98,8 +103,7 @@ impl Injector {
                 hold = fired => hold,
                 () = this.deadline(limit) => return Err("its trigger did not fire".to_owned()),
             };
-            let now = this.monitor(|it| it.journal.now());
-            this.state().anchors.began(&text, now);
+            this.state().note_beginning(&text);
             let record = || this.monitor(|it| it.journal.begin_fault(text.clone()));
             let mut id = record();
             let begun = begin.await;
