@@ -9,7 +9,7 @@ use crate::machine::Machine;
 use crate::row::Revision;
 use crate::span::Span;
 
-/// A scan of all rows suits ranges that have at least one of this many keys.
+/// Scanning all rows is cheaper than the index if the ranges hold at least 1 / `DENSE` of all keys.
 const DENSE: usize = 4;
 
 /// The oldest changes of some key ranges.

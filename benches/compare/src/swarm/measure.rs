@@ -42,7 +42,7 @@ impl Plan {
         startup::start(servers).await
     }
 
-    /// Also returns the number of operations.
+    /// Loads the store and runs the workload. Returns the sample and the number of completed operations.
     pub(crate) async fn measure(&self, servers: &Servers, length: Length) -> Result<(Sample, u64)> {
         let data = &Data::write(self, &Connection::to_first(servers).await?).await?;
         if self.tokens.is_some() {

@@ -80,12 +80,12 @@ impl Injector {
         self.delayed_step((trigger, Duration::ZERO), text, limit, begin)
     }
 
-    /// The words for a trigger with `wait` that fires when the step with this text has begun.
+    /// Describes when the step `text` began, as a trigger such as `after 3rd put wait 40ms`.
     pub fn anchor(&self, text: &str) -> Option<String> {
         self.state().anchors.of_steps.get(text).cloned()
     }
 
-    /// Like [`Self::step`], but waits after the trigger. The call that fired it goes on meanwhile.
+    /// Like [`Self::step`], but the fault begins `wait` after the trigger. The triggering call is not held back.
     pub fn delayed_step(
         &self,
         (trigger, wait): (&Trigger, Duration),
@@ -132,8 +132,8 @@ impl Injector {
         })
     }
 
-    /// Holds back all steps at once. Their times and their calls count from the moment at which the returned future sees
-    /// that `condition` holds.
+    /// Delays all steps until `condition` is true. The caller must poll the returned future. Triggers count their times
+    /// and calls from the moment at which it completes.
     pub fn hold_until(&self, condition: Condition) -> BoxFuture<'static, ()> {
         self.state().faults_are_held = true;
         let this = self.clone();

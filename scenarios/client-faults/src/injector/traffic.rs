@@ -14,8 +14,8 @@ use crate::key_range::KeyRange;
 const PAUSE: Duration = Duration::from_millis(50);
 
 impl Injector {
-    /// Writes into one watched range after another, until the faults end at the time `limit` at the latest. The keys and
-    /// values end up as they were, so a program that parses them is not disturbed.
+    /// Writes into one watched range after another, until the faults end at the time `limit` at the latest. Existing
+    /// keys keep their values. An empty range gets a key without a value for a moment.
     pub async fn write_into_watches(self, admin: Upstream, limit: Duration) {
         for turn in 0.. {
             tokio::select! {

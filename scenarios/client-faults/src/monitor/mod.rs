@@ -173,7 +173,7 @@ impl Monitor {
         chances.into_iter().filter(|(check, _)| !self.ignored.contains(check)).collect()
     }
 
-    /// A watched range that is no lock, and one of its keys. Consecutive turns give different ones.
+    /// Picks a watched range and one of its keys in round-robin order. Skips the watches of locks.
     pub(crate) fn watched(&self, turn: usize) -> Option<(KeyRange, Option<Bytes>)> {
         const KEYS_MAX: usize = 16;
         let ranges: BTreeSet<&KeyRange> = self

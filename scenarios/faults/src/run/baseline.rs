@@ -18,7 +18,7 @@ const SLOWDOWN_MAX: u32 = 3;
 const TIMEOUT_MIN: Duration = Duration::from_secs(60);
 
 impl Runner {
-    /// Otherwise, a script or the command itself chooses the faults, and the command may rely on them.
+    /// Whether the faults are random. A command may rely on scripted faults, and so fail in a run without them.
     pub(super) fn draws_faults(&self) -> bool {
         self.options.common.script.is_none() && !self.kinds.is_empty()
     }
@@ -43,7 +43,7 @@ impl Runner {
                 limits.timeout = (took * SLOWDOWN_MAX).max(TIMEOUT_MIN);
             }
             if options.common.duration.is_none() {
-                // The steps for Kubernetes wait for their writes, however late these come.
+                // Writes trigger the steps for Kubernetes, so the steps stay armed until the timeout.
                 let end = if trial.kubernetes.is_some() { limits.timeout } else { trial.lasted };
                 limits.faults = limits.faults.max(whole_seconds(end));
             }

@@ -102,7 +102,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// If so, switches off the checks of calls, because kube-apiserver is not under test.
+    /// Whether the client is kube-apiserver. It is not under test, so this also switches off the checks of calls.
     pub(super) fn serves_kubernetes(&self) -> bool {
         self.injector().monitor(|it| kubernetes::is_client(it).then(|| it.ignore_calls())).is_some()
     }
@@ -152,7 +152,7 @@ impl<'a> Judge<'a> {
         judged
     }
 
-    /// Whether [`Self::findings`] has returned any.
+    /// Whether the last call of [`Self::findings`] reported a finding.
     pub(super) fn has_finding(&self) -> bool {
         self.has_finding.get()
     }

@@ -41,7 +41,7 @@ impl Runner {
         lines.join("\n") + "\n"
     }
 
-    /// Saves the steps, and makes them the replay of `run`.
+    /// Saves the steps as a script, and points the replay command of `run` to that script.
     pub(super) fn attach_steps(&self, run: &mut Run, failed: &Trial, steps: &[Step]) -> Result {
         const ENDING: &str = "-shrunk.txt";
         let path = self.path(run.seed, ENDING);

@@ -174,7 +174,7 @@ impl Runner {
         Ok((end, program, judges.take()))
     }
 
-    /// Also returns why the run would prove nothing without a finding.
+    /// Collects the findings. Also returns the reason, if any, why a run without findings is inconclusive.
     fn judge(&self, end: End, judges: &Judges<'_>) -> (Trial, Option<String>) {
         let mut trial = Trial { has_own_servers: judges.len() > 1, ..Trial::default() };
         let used = Vec::from_iter(judges.iter().filter(|judge| judge.call_count() > 0));

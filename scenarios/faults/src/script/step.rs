@@ -8,7 +8,7 @@ use scenario_language::{Cursor, LinkEnd, LinkFault, LinkFaultKind, Parsed, Scope
 use sim_random::dice::Dice;
 use sim_random::{Stream, Streams};
 
-/// Only this tool knows the error, because the errors of `client-faults` are a closed set.
+/// Parsed here, because a new variant of the public `CallError` would break its users.
 const DEADLINE_EXCEEDED: &str = "fail-call with deadline-exceeded";
 const CLUSTER_VERBS: [&str; 13] = [
     "kill",
