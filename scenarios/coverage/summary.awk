@@ -4,7 +4,8 @@ BEGIN { FS = "[:,]" }
 
 /^SF:/ {
     file = substr($0, length("SF:" root) + 1)
-    package = substr(file, 1, index(file, "/") - 1)
+    split(file, folders, "/")
+    package = folders[2]
     if (!(package in lines)) order[++packages] = package
 }
 

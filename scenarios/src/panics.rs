@@ -149,7 +149,8 @@ mod tests {
     fn the_location_attributes_a_panic_to_a_member_or_the_harness() {
         let said = |place: &str| format!("no such entry, see store/ ({place})");
         let published = "/r/src/index.crates.io-1/openraft-0.10.0/src/core/x.rs:1:2";
-        for place in ["store/wal/src/lib.rs:7:9", "openraft/src/engine/x.rs:1:2", published] {
+        for place in ["store/member/wal/src/lib.rs:7:9", "openraft/src/engine/x.rs:1:2", published]
+        {
             assert!(is_of_member(&said(place)) && !is_of_harness(&said(place)), "{place}");
         }
         for place in ["scenarios/src/run/steps.rs:7:9", "/r/madsim-0.2.34/src/sim/rand.rs:1:1"] {

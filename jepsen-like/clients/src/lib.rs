@@ -3,14 +3,14 @@
 //! This is a separate workspace, because third-party clients determine its dependencies. The tests
 //! need a built daemon, `protoc` (to build the `etcd-client` crate) and an unmodified `etcdctl`.
 
-#[path = "../../../store/daemon/tests/process/daemon.rs"]
+#[path = "../../../store/programs/daemon/tests/process/daemon.rs"]
 pub mod daemon;
 pub mod etcd;
 pub mod etcdctl;
 #[path = "../../differential/src/fetch.rs"]
 mod fetch;
 pub mod foreign;
-#[path = "../../../store/daemon/tests/process/load.rs"]
+#[path = "../../../store/programs/daemon/tests/process/load.rs"]
 pub mod load;
 pub mod transcript;
 

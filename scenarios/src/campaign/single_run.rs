@@ -241,7 +241,7 @@ mod tests {
         let fails = |judged: Option<Judged>| {
             let slot = Slot::default();
             judged.into_iter().for_each(|judged| slot.judge(judged));
-            let text = "(store/wal/src/lib.rs:7:9)".to_owned();
+            let text = "(store/member/wal/src/lib.rs:7:9)".to_owned();
             panicked(&swarm::plan(7), 7, &slot.with_first(format!("no such entry {text}")))
         };
         let run = fails(None);

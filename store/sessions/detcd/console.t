@@ -1,7 +1,7 @@
 The web console in Chromium, against three members with TLS and users (contracts S123, S125).
 A browser test prints only failures.
 
-  $ browse() { node "$CLIENTS/../../store/console/tests/$1.js" "$(url 1)" "$CLIENTS/target/console"; }
+  $ browse() { node "$CLIENTS/../../store/member/console/tests/$1.js" "$(url 1)" "$CLIENTS/target/console"; }
 
   $ etcd --enable-console --enable-grpc-gateway=false
   *--enable-console needs --enable-grpc-gateway=true* (glob)

@@ -1,6 +1,6 @@
 One member is restored with a wrong value that has valid checksums. No check is turned on.
 
-  $ cp "$SESSIONS/../bolt/tests/etcd-3.6.14.db" 1.db && cp 1.db 2.db
+  $ cp "$SESSIONS/../common/bolt/tests/etcd-3.6.14.db" 1.db && cp 1.db 2.db
   $ LC_ALL=C sed s/v161v161/v161v16x/ 1.db >3.db
   $ for n in 1 2 3; do as_member $n etcdutl snapshot restore $n.db --skip-hash-check >/dev/null 2>&1; done
   $ hashes() { etcdctl --endpoints "$(endpoints)" endpoint hashkv -w json | jq -c 'group_by(.HashKV.hash) | map(length) | sort'; }

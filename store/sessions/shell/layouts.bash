@@ -1,6 +1,6 @@
 # Runs a lone member on generated combinations of mounts, links, layers and permissions.
 
-fixtures=$SESSIONS/../daemon/tests/process
+fixtures=$SESSIONS/../programs/daemon/tests/process
 kinds=(plain link bind disk layer)
 wal_dirs=('' data/member/wal data/member outside ./data/../data/member/wal/)
 modes=(700:data/member 2770:data/member 500:data/member 500:data/member/snap 500:data/member/wal)

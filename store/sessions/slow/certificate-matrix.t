@@ -1,7 +1,7 @@
 The real programs judge a matrix of certificates in both directions, with TLS 1.2 and 1.3 (contract K30).
 
   $ unset ETCDCTL_DIAL_TIMEOUT ETCDCTL_COMMAND_TIMEOUT
-  $ matrix=$CLIENTS/../../store/tls/src/tests/matrix
+  $ matrix=$CLIENTS/../../store/common/tls/src/tests/matrix
   $ verdicts() { (cd "$(mktemp -d)" && "$CLIENTS/target/go/certificates" try "$matrix/certificates.json" "$1"); }
 
 etcd still gives the verdicts that the quick tests compare with.

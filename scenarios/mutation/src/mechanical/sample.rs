@@ -28,7 +28,8 @@ const PACKAGES: [&str; 10] = [
 const SKIPPED: [&str; 3] = ["tests", "meter", "outage_log"];
 
 fn is_mutated(file: &str) -> bool {
-    PACKAGES.iter().any(|package| file.starts_with(&format!("store/{package}/src/")))
+    let folders: Vec<_> = file.split('/').collect();
+    matches!(folders[..], ["store", _, package, "src", ..] if PACKAGES.contains(&package))
         && file.ends_with(".rs")
         && !SKIPPED.iter().any(|word| file.contains(word))
 }

@@ -39,7 +39,10 @@ impl<'a> Sites<'a> {
         let Some(function) = self.function.clone() else { return };
         let original = self.text(node).split_whitespace().collect::<Vec<_>>().join(" ");
         let change = format!("`{original}` {change}");
-        let key = Key::of(self.file).text(&function).text(&change);
+        // The ids in the list of harmless mutants leave out the folder that groups the packages.
+        let file =
+            self.file.replacen("store/member/", "store/", 1).replacen("store/common/", "store/", 1);
+        let key = Key::of(&file).text(&function).text(&change);
         let repeats = self.repeats.entry((function, change.clone())).or_default();
         *repeats += 1;
         self.mutants.push(Mutant {
