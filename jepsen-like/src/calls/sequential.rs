@@ -50,7 +50,11 @@ impl Log for OwnLog {
     }
 }
 
-/// `reports/differential.md` describes these requests.
+/// Whether etcd answers this request differently from the model:
+///
+/// - It omits the leases for `keys_only`, ignores `hashedPassword`, and stores an unknown permission type.
+/// - With two permissions for one key, it lists a repeated grant twice.
+/// - Its check of the permission for an empty range depends on the shape of an internal tree.
 fn is_known_difference(method: &MethodDescriptor, request: &[u8], store: &Store) -> bool {
     /// Go sorts longer lists with an unstable algorithm.
     const STABLE_SORT_MAX: usize = 12;

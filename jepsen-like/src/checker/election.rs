@@ -1,5 +1,6 @@
 //! Checks what the observers of an election receive (etcd's election service). Leaders must arrive in the
 //! order in which they led. Each value must arrive at most once, and must have been proclaimed by a leader.
+//! An observer may miss a leader or a value, because etcd's `Observe` reads the leader again after each resignation.
 //!
 //! An election is a lock whose key has a value. So the lock checker verifies that there is one leader at a time, and
 //! that a former leader cannot write.

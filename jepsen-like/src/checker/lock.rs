@@ -140,6 +140,7 @@ fn check_tokens(
 }
 
 /// If the write is conditional on owning a lock, returns the lock's key prefix and the fencing token.
+/// Only an exact comparison of an acquired key counts, because the callers' random comparisons prove no ownership.
 fn guarded(operation: &Operation<'_>, holds: &BTreeMap<Blob, Vec<Hold>>) -> Option<(Blob, i64)> {
     let Request::Txn(txn) = operation.request else { return None };
     let only_reads = txn.failure.iter().all(|inner| matches!(inner, RequestOp::Range(_)));

@@ -29,6 +29,7 @@ impl Property for MonotonicTerm {
             }
             Fact::Voted { .. } | Fact::Acknowledged { .. } => &mut self.durable,
             Fact::Role { .. } => &mut self.told,
+            // Damage may look like a torn tail that held the term. The member then abstains in that term.
             Fact::Damaged => {
                 self.durable.remove(&seen.member);
                 return;

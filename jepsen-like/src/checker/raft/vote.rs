@@ -60,6 +60,7 @@ impl Property for MonotonicVote {
             Fact::Acknowledged { term, leader } => {
                 (*term, Vote { candidate: *leader, is_committed: true })
             }
+            // Damage may look like a torn tail that held the vote. The member then abstains in that term.
             Fact::Damaged => {
                 self.durable.remove(&seen.member);
                 return;
