@@ -12,6 +12,7 @@ export FILES=$SESSIONS/files RELEASES=$CLIENTS/target/releases
 . "$SESSIONS/shell/cluster.bash"
 . "$SESSIONS/shell/certificates.bash"
 . "$SESSIONS/shell/load.bash"
+. "$SESSIONS/shell/writer.bash"
 . "$SESSIONS/shell/kubernetes.bash"
 . "$SESSIONS/shell/procfile.bash"
 . "$SESSIONS/shell/live-move.bash"
