@@ -1,7 +1,7 @@
 //! Executes the second phase of a run. Only a random quorum of members, called the core, is healed, and it must serve
 //! requests. The other members stay unreachable, at least in one direction.
 //!
-//! TigerBeetle's simulator does the same (docs/internals/vopr.md). Healing everything would hide bugs that keep a
+//! TigerBeetle's simulator does the same (vopr.md in its docs). Healing everything would hide bugs that keep a
 //! partly healed cluster from making progress.
 
 use std::collections::BTreeSet;

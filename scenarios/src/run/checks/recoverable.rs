@@ -3,7 +3,7 @@
 //! entries.
 //!
 //! The harness itself must repair disks and links. If it did not, the run says nothing about the store, and the check
-//! panics. TigerBeetle's simulator makes the same checks before it reports a stuck run (docs/internals/vopr.md).
+//! panics. TigerBeetle's simulator makes the same checks before it reports a stuck run (vopr.md in its docs).
 
 use std::collections::BTreeSet;
 
