@@ -38,7 +38,7 @@ export const isolated = (text) => element("bdi", {}, text);
 /** @param {string} name The name of a user, a role or a member. */
 export const named = (name) => isolated(nameExcerpt(name));
 
-/** @type {(tone: "good" | "bad" | "muted", text: string) => HTMLElement} */
+/** @type {(tone: "good" | "warn" | "bad" | "muted", text: string) => HTMLElement} */
 export const toned = (tone, text) => element("span", { className: tone }, text);
 
 /** @type {(text: string, onclick: () => unknown) => HTMLButtonElement} */

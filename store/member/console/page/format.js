@@ -20,6 +20,9 @@ export function duration(seconds) {
   return used.map(([unit, count]) => `${Math.floor(count)} ${unit}`).join(" ") || "0 s";
 }
 
+/** @param {number} seconds A clock that is ahead makes it negative. */
+export const ago = (seconds) => `${duration(seconds < 60 ? Math.max(0, seconds) : seconds - (seconds % 60))} ago`;
+
 /**
  * Writes a lease id as detcdctl does.
  * @param {string} decimal

@@ -42,15 +42,30 @@ export interface Responses {
   "lease/timetolive": { TTL?: string; grantedTTL?: string; keys?: string[] };
 }
 
+export interface Sample {
+  labels?: Partial<Record<string, string>>;
+  value: number;
+}
+
+export interface History {
+  names: string[];
+  /** The oldest comes first. A member that has answered has one value for each name. */
+  rounds: { age_seconds: number; members: Partial<Record<string, (number | null)[]>> }[];
+}
+
 export interface Member {
   id: string;
   name: string;
   client_urls: string[];
   is_learner: boolean;
-  /** Null if the member did not answer. */
+  /** Null if the member did not answer, or takes no part in Raft. */
   round_trip_ms: number | null;
   /** Null if the member did not answer, or its version does not report progress. */
   progress: { applied_index: number; lag: number; db_size: number; db_quota: number } | null;
+  /** Gauges and counters by name. Null if the member did not answer, or its release does not share them. */
+  metrics: Partial<Record<string, Sample[]>> | null;
+  /** Whether the member waits for the leader's state. Null if it did not answer, or its release lacks self-repair. */
+  rejoins: boolean | null;
 }
 
 export interface Cluster {
@@ -61,4 +76,6 @@ export interface Cluster {
   revision: string;
   alarms: { member: string; kind: string }[];
   members: Member[];
+  unix_time: number;
+  history: History;
 }

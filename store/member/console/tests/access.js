@@ -33,6 +33,13 @@ await run({
     assert.equal(await buttons("Edit").count(), 0);
   },
 
+  async "a search finds only readable keys"() {
+    await open("keys?search=/");
+    await see("3 matches in 3 keys");
+    const found = await page.getByLabel("Key tree").getByRole("link").allInnerTexts();
+    assert.deepEqual(found, ["/app/flags/beta", "/app/name", "/shared/motd"]);
+  },
+
   async "the store refuses other reads and writes"() {
     await open("keys?key=/shared/private");
     await see("Permission denied");

@@ -33,7 +33,7 @@ export async function run(tests) {
       process.exitCode = 1;
       break;
     } finally {
-      await page.screenshot({ path: `${screenshots}/${name.replace(/\W+/g, "-")}.png` });
+      await page.screenshot({ path: `${screenshots}/${name.replace(/\W+/g, "-")}.png`, fullPage: true });
     }
   }
   await browser.close();

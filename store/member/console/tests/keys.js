@@ -134,4 +134,35 @@ await run({
       numbers(21).map((name) => `${name}/ 200 keys`),
     );
   },
+
+  async "a search ignores case, and opens a key"() {
+    ctl("put", "/wide/0020/<b>NeedleÄ", "found");
+    await fill("Name contains", "<B>nEEDLEÄ");
+    await click("Show");
+    await see("1 match in 4,201 keys");
+    await page.getByRole("link", { name: "/wide/0020/<b>NeedleÄ" }).click();
+    await see("found", page.getByLabel("Selected key"));
+  },
+
+  async "a search continues after a hundred matches"() {
+    await open("keys?prefix=/many/&search=long/");
+    await see("100 matches in the first 1,101 keys");
+    await click("Search further");
+    await see("130 matches in 1,131 keys");
+    const found = await page.getByLabel("Key tree").getByRole("link").allInnerTexts();
+    assert.deepEqual(
+      found,
+      numbers(130).map((name) => `/many/long/${name}`),
+    );
+  },
+
+  async "a search of an endless store pauses"() {
+    await page.route("**/v3/kv/range", (route) => {
+      const kvs = Array(route.request().postDataJSON().limit).fill({ key: btoa("/endless") });
+      return route.fulfill({ json: { kvs } });
+    });
+    await open("keys?search=absent");
+    await see("0 matches in the first 100,000 keys");
+    await page.unrouteAll({ behavior: "wait" });
+  },
 });

@@ -3,7 +3,8 @@
 import { execFileSync } from "node:child_process";
 
 /** @param {string[]} words */
-export const ctl = (...words) => execFileSync("etcdctl", words, { encoding: "utf8", maxBuffer: 16 << 20 });
+export const ctl = (...words) =>
+  execFileSync("etcdctl", words, { encoding: "utf8", maxBuffer: 16 << 20, stdio: "pipe" });
 
 /** @type {(key: string, value: string) => unknown} The value has one character per byte. */
 export const put = (key, value) => execFileSync("etcdctl", ["put", key], { input: Buffer.from(value, "latin1") });

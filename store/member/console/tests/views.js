@@ -14,7 +14,19 @@ await run({
     await see("3 of 3");
     await seeRow(/^m\d \w+ leader/);
     await seeRow(/^m1 .* 0 entries this member/);
-    await seeRow(/^m3 .* 0 entries [\d.]+ ms [1-9].* of 2.0 GiB https:\/\/127.0.0.3:2379/);
+    await seeRow(/^m3 .* 0 entries [\d.]+ ms [1-9].* of 2.0 GiB .* https:\/\/127.0.0.3:2379/);
+  },
+
+  async "members work without the metrics of earlier releases"() {
+    await page.route("**/console/members", async (route) => {
+      const cluster = await (await route.fetch()).json();
+      for (const member of cluster.members) Object.assign(member, { metrics: null, rejoins: null });
+      for (const round of cluster.history.rounds) round.members = {};
+      await route.fulfill({ json: cluster });
+    });
+    await seeRow(/^m3 \w+ (leader|follower) .* of 2.0 GiB – – https/);
+    await see("Memory no data");
+    await page.unrouteAll({ behavior: "wait" });
   },
 
   async "services appear when they register"() {

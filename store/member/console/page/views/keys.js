@@ -1,4 +1,4 @@
-// The key tree, beside the selected key.
+// The key tree or the results of a search, beside the selected key.
 
 /** @import { Bytes } from "../bytes.js" */
 /** @import { Entry } from "../kv.js" */
@@ -13,6 +13,7 @@ import { loadPermissions, readableUnder } from "../permissions.js";
 import { href, keyLink, queryForm } from "../routes.js";
 import { keyDetails } from "./key-details.js";
 import { createKey } from "./key-editor.js";
+import { searchResults } from "./key-search.js";
 
 /** Limits how deep the tree expands automatically. Each level costs a request, and keys can be nested to any depth. */
 const AUTO_OPEN_DEPTH_MAX = 16;
@@ -20,9 +21,9 @@ const AUTO_OPEN_DEPTH_MAX = 16;
 /** @typedef {{ readable: Span[], selected: Bytes, select: (key: Bytes, anchor: HTMLElement) => void }} Tree */
 
 /** @type {View} */
-export async function keysView(query) {
+export async function keysView(query, signal) {
   const permissions = await loadPermissions();
-  const form = queryForm("keys", query, { prefix: "Prefix" });
+  const form = queryForm("keys", query, { prefix: "Prefix", search: "Name contains" });
   if (permissions.edit.length > 0) form.append(button("New key", () => createKey(query.prefix ?? "")));
   const details = element(
     "section",
@@ -49,6 +50,13 @@ export async function keysView(query) {
         showDetails(key);
       },
     };
+    if (query.search) {
+      return searchResults(tree.readable, {
+        text: unescaped(query.search),
+        show: (key) => leaf(tree, key, key),
+        signal,
+      });
+    }
     return folderPage(tree, prefix.slice(0, prefix.lastIndexOf("/") + 1), 0);
   }
   folders.append(loaded(loadTree));
