@@ -9,6 +9,7 @@ mod command;
 mod lease;
 pub mod messages;
 mod outcome;
+mod record_error;
 pub mod redact;
 mod rejection;
 mod request;
@@ -20,6 +21,7 @@ pub use self::auth::{
 };
 pub use self::command::{DecodeError, decode_command, encode_command};
 pub use self::outcome::{Answer, outcome_from_peer, outcome_to_peer};
+pub use self::record_error::RecordError;
 pub use self::rejection::{auth_rejection, rejection};
 pub use self::request::{compact, delete_range, put, range, txn};
 pub use self::response::{compact_response, delete_range_response, put_response, txn_response};

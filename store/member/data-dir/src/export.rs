@@ -3,14 +3,15 @@
 use std::io;
 use std::sync::Arc;
 
-use detcd_raft::codec;
+use detcd_api::peer::entry::Payload;
+use detcd_convert::{RecordError, decode_command};
 use detcd_runtime::{Disk, File, Runtime};
 use detcd_state::{State, Step};
 use detcd_storage::{self as storage, Storage};
 use detcd_wal as wal;
 use futures_util::future::BoxFuture;
-use openraft::EntryPayload;
 
+use crate::raft_records;
 use crate::snapshot_file::SnapshotFile;
 
 const CHUNK_BYTES: usize = 1 << 20;
@@ -24,7 +25,7 @@ pub enum ExportError {
     #[error("write-ahead log: {0}")]
     Log(#[from] wal::Error),
     #[error("write-ahead log: {0}")]
-    Decode(#[from] codec::DecodeError),
+    Decode(#[from] RecordError),
     #[error("database: {0}")]
     Storage(#[from] storage::Error),
     #[error("cannot write the snapshot: {0}")]
@@ -82,15 +83,12 @@ async fn replay<R: Runtime>(log: &wal::Log<R>, state: &State<R>) -> Result<(), E
     while state.applied_index() + 1 < end {
         for stored in log.read(state.applied_index() + 1..end, CHUNK_BYTES).await? {
             let position = stored.position;
-            let entry = codec::entry_from_wal::<R>(stored)?;
-            let step = match &entry.payload {
-                EntryPayload::Normal(proposal) => {
-                    let (by, command) = proposal.decoded()?;
-                    Step::Command(by, command)
-                }
+            let command = match raft_records::payload_of(stored)? {
+                Payload::Command(bytes) => Some(decode_command(bytes).map_err(RecordError::from)?),
                 // A restore creates a new cluster, so the members do not matter.
-                EntryPayload::Blank | EntryPayload::Membership(_) => Step::Blank,
+                Payload::Blank(_) | Payload::Membership(_) => None,
             };
+            let step = command.as_ref().map_or(Step::Blank, |(by, it)| Step::Command(by, it));
             state.advance(position, step, |_| ()).await?;
         }
     }

@@ -2,6 +2,7 @@
 
 pub mod export;
 pub mod lost_log;
+mod raft_records;
 pub mod restore;
 pub mod snapshot_file;
 pub mod takeover;

@@ -3,11 +3,10 @@
 use std::io;
 use std::sync::Arc;
 
-use detcd_raft::{RaftVote, codec};
 use detcd_runtime::{Disk, Runtime};
 use detcd_wal as wal;
-use openraft::vote::leader_id_std::LeaderId;
-use prost::Message as _;
+
+use crate::raft_records;
 
 /// Sets the log aside, and begins one after the database's last entry. The member must be the only voter, because it
 /// forgets its votes. After a crash in between, the next start refuses the log, and the database can be restored.
@@ -26,9 +25,7 @@ pub async fn replace<R: Runtime>(
     .await?;
     let writing = async {
         let (log, _) = wal::Log::<R>::open(disk, owner, wal::Options::default()).await?;
-        let leader_id = LeaderId { term: last_applied.term, voted_for: owner.member_id };
-        let vote = codec::vote_to_peer(&RaftVote { leader_id, committed: false });
-        log.save_vote(vote.encode_to_vec().into()).await?;
+        log.save_vote(raft_records::vote(last_applied.term, owner.member_id)).await?;
         log.install(last_applied).await?;
         log.stop().await;
         Ok::<_, wal::Error>(())

@@ -3,19 +3,17 @@
 //! Each member of the new cluster is restored separately, but from the same file. All members then start with the same
 //! state, membership, index and term.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use detcd_config::InitialCluster;
 use detcd_etcd_format::{ImportError, SnapshotContent};
 use detcd_machine::Import;
-use detcd_raft::{LogId, MemberNode, Membership, RaftVote, StoredMembership, codec};
 use detcd_runtime::{Disk, Runtime};
 use detcd_state::Lineage;
 use detcd_storage::{self as storage, LastApplied, StateBuilder};
 use detcd_wal as wal;
-use openraft::vote::leader_id_std::{CommittedLeaderId, LeaderId};
-use prost::Message;
+
+use crate::raft_records;
 
 /// Term and index of a restored state.
 const FIRST: u64 = 1;
@@ -92,28 +90,14 @@ pub async fn restore_log<R: Runtime>(
     // its log.
     let identity = wal::Identity { cluster_id: cluster.id, member_id: cluster.local };
     let (log, _) = wal::Log::<R>::open(disk, identity, wal::Options::default()).await?;
-    let vote = RaftVote {
-        leader_id: LeaderId { term: FIRST, voted_for: cluster.local },
-        committed: false,
-    };
-    log.save_vote(codec::vote_to_peer(&vote).encode_to_vec().into()).await?;
+    log.save_vote(raft_records::vote(FIRST, cluster.local)).await?;
     log.stop().await;
     Ok(())
 }
 
 fn last_applied(cluster: &InitialCluster) -> Result<LastApplied, RestoreError> {
-    let nodes: BTreeMap<u64, MemberNode> = cluster
-        .members
-        .values()
-        .map(|member| {
-            (member.id, MemberNode { peer_urls: member.peer_urls.clone(), ..MemberNode::default() })
-        })
-        .collect();
-    let voters = nodes.keys().copied().collect();
-    let membership = Membership::new(vec![voters], nodes)
-        .map_err(|error| RestoreError::Membership(error.to_string()))?;
-    let log_id = LogId { leader_id: CommittedLeaderId::new(FIRST), index: FIRST };
-    let stored = StoredMembership::new(Some(log_id), membership);
-    let position = storage::Position { term: FIRST, node: 0, index: FIRST };
-    Ok(LastApplied { position, membership: codec::encode_stored_membership(&stored) })
+    let members = || cluster.members.values().map(|member| (member.id, &member.peer_urls));
+    let membership = raft_records::membership(members().map(|(id, _)| id).collect(), members())
+        .map_err(RestoreError::Membership)?;
+    Ok(raft_records::last_applied(raft_records::position(FIRST, FIRST), membership))
 }

@@ -9,16 +9,18 @@ use std::collections::VecDeque;
 
 use aws_lc_rs::digest::{Context, SHA256};
 use bytes::Bytes;
+use detcd_api::peer;
 use detcd_bolt::{Bounds, Layout, Writer};
+use detcd_convert::RecordError;
 use detcd_etcd_format::{self as etcd_format, Entries, FileMember, FileState, RowKey};
 use detcd_machine::{Machine, Restorer, Revision, RowRef};
-use detcd_raft::Unavailable;
-use detcd_raft::codec;
 use detcd_runtime::Runtime;
-use detcd_state::{State, StateMeter};
+use detcd_state::{State, StateMeter, Unavailable};
 use detcd_storage::{ChunkSize, Collect, Extent, Pinned};
 use openraft_rt::Instant;
 use tokio::sync::OwnedSemaphorePermit;
+
+use crate::raft_records;
 
 const CHUNK: ChunkSize = ChunkSize { rows: 1000, bytes: 256 << 10 };
 
@@ -192,17 +194,15 @@ impl<R: Runtime> SnapshotFile<R> {
     fn file_state(
         machine: &Machine,
         pinned: &Pinned<R, Encoded>,
-    ) -> Result<FileState, codec::DecodeError> {
+    ) -> Result<FileState, RecordError> {
         let last_applied = pinned.last_applied();
-        let stored = codec::decode_stored_membership(last_applied.membership.clone())?;
-        let membership = stored.membership();
-        let learners: Vec<u64> = membership.non_write_voter_ids().collect();
-        let members = membership.nodes().map(|(id, node)| {
-            let attributes = machine.members().get(id).cloned().unwrap_or_default();
+        let peer::Membership { configs, nodes } = raft_records::membership_of(last_applied)?;
+        let members = nodes.into_iter().map(|node| {
+            let attributes = machine.members().get(&node.id).cloned().unwrap_or_default();
             FileMember {
-                id: *id,
-                peer_urls: node.peer_urls.clone(),
-                is_learner: learners.contains(id),
+                id: node.id,
+                peer_urls: node.peer_urls,
+                is_learner: !configs.iter().any(|voters| voters.ids.contains(&node.id)),
                 name: attributes.name,
                 client_urls: attributes.client_urls,
             }

@@ -21,20 +21,7 @@ use super::{
     Entry, LogId, MemberNode, Membership, Proposal, RaftVote, SnapshotMeta, StoredMembership,
 };
 
-/// Why data from a peer or from the log is invalid.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum DecodeError {
-    #[error("malformed message: {0}")]
-    Malformed(#[from] prost::DecodeError),
-    #[error("{0} is missing")]
-    Missing(&'static str),
-    /// The membership is invalid, for example because it has no voters.
-    #[error("impossible membership: {0}")]
-    Membership(String),
-    /// This version does not know the command.
-    #[error("command: {0}")]
-    Command(#[from] convert::DecodeError),
-}
+pub use detcd_convert::RecordError as DecodeError;
 
 pub fn encode_command(by: &Requester, command: &Command) -> Bytes {
     convert::encode_command(by, command)

@@ -1,9 +1,9 @@
 //! Derives openraft's timers from `--heartbeat-interval` and `--election-timeout`.
 
 use detcd_config::Config as MemberConfig;
-use openraft::{Config, SnapshotPolicy};
+use openraft::Config;
 
-/// openraft's configuration for a member.
+/// openraft's defaults with the member's timers.
 ///
 /// In openraft, a follower that hears no heartbeat starts an election after its leader lease (= `election_timeout_max`)
 /// plus a random time between `election_timeout_min` and `election_timeout_max`. With `T = --election-timeout`, the
@@ -13,7 +13,7 @@ use openraft::{Config, SnapshotPolicy};
 /// The leader skips the heartbeat to a follower that has answered another request within a heartbeat interval. Under
 /// write load, this avoids most heartbeats. The gap between two messages is then at most two heartbeat intervals plus
 /// one tick of openraft.
-pub fn config(member: &MemberConfig) -> Config {
+pub(crate) fn timers(member: &MemberConfig) -> Config {
     let heartbeat = member.heartbeat_interval_ms;
     let min = (member.election_timeout_ms * 3 / 10).max(2 * heartbeat + 1);
     let max = (member.election_timeout_ms * 6 / 10).max(min + heartbeat);
@@ -23,23 +23,10 @@ pub fn config(member: &MemberConfig) -> Config {
     let tick = (heartbeat * 13 / 64).max(1);
     let spared = heartbeat.min((min - heartbeat).saturating_sub(tick + 1));
     Config {
-        cluster_name: member.initial_cluster_token.clone(),
         heartbeat_interval: heartbeat,
         heartbeat_min_interval: Some(spared),
         election_timeout_min: min,
         election_timeout_max: max,
-        enable_pre_vote: Some(true),
-        // By default, a restarted leader begins a higher term at once, without a pre-vote. That would disturb a leader
-        // that the others have elected meanwhile.
-        enable_leader_restore: Some(false),
-        // A follower whose disk was rolled back receives the lost entries again. Otherwise openraft would panic.
-        allow_log_reversion: Some(true),
-        snapshot_policy: SnapshotPolicy::LogsSinceLast(member.snapshot_count),
-        max_in_snapshot_log_to_keep: member.snapshot_catchup_entries,
-        purge_batch_size: 64,
-        install_snapshot_timeout: 10 * member.election_timeout_ms,
-        max_payload_entries: 512,
-        backoff: Some("50ms 100ms ...1s".to_owned()),
         ..Config::default()
     }
 }
@@ -47,6 +34,7 @@ pub fn config(member: &MemberConfig) -> Config {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config;
 
     #[test]
     fn default_flags_give_a_valid_config_that_elects_no_later_than_etcd() {

@@ -10,6 +10,7 @@
 pub mod applier;
 pub mod caller;
 pub mod codec;
+mod config;
 mod during_term;
 mod effective_membership;
 mod election_timing;
@@ -46,7 +47,6 @@ mod snapshot_transfers;
 mod stored_vote;
 mod stream_pool;
 mod ticks;
-mod unavailable;
 
 use std::marker::PhantomData;
 
@@ -56,7 +56,7 @@ use openraft::vote::leader_id_std;
 use openraft::{EntryPayload, RaftTypeConfig, Vote};
 
 pub use self::applier::Applier;
-pub use self::election_timing::config;
+pub use self::config::config;
 pub use self::generations::CallGenerations;
 pub use self::leader_contact::{LeaderContact, LeaderStream};
 pub use self::leader_of::{leader_of, leads};
@@ -65,7 +65,7 @@ pub use self::proposal::{Proposal, Reply};
 pub use self::read_index::quorum_silence;
 pub use self::send_snapshot::snapshot_chunks;
 pub use self::ticks::{pace_ticks, pace_ticks_while};
-pub use self::unavailable::Unavailable;
+pub use detcd_state::Unavailable;
 
 /// What a membership entry contains about one member.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

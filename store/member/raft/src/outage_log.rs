@@ -13,7 +13,7 @@ use openraft_rt::Instant;
 const REMINDER: Duration = Duration::from_secs(600);
 
 /// The longest expected gap between two requests to an unresponsive member. Must exceed openraft's longest retry delay
-/// (`backoff` in `election_timing.rs`).
+/// (`backoff` in `config.rs`).
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// The members that have not answered their last request. Clones share the list.

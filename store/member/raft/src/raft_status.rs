@@ -85,5 +85,5 @@ impl RaftStatus {
     }
 }
 
-/// The earlier name of [`RaftStatus`].
-pub use self::RaftStatus as Standing;
+#[deprecated(note = "use `RaftStatus`")]
+pub type Standing = RaftStatus;

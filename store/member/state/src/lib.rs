@@ -26,6 +26,7 @@ mod read;
 mod read_txn;
 mod space;
 mod tickets;
+mod unavailable;
 mod value_sort;
 mod watermark;
 
@@ -59,6 +60,7 @@ pub use self::prefix_usage::PrefixUsage;
 pub use self::read::{ChargedRange, Delivery, RangeAnswer, ReadError};
 pub use self::space::Space;
 pub use self::tickets::{Ticket, Tickets};
+pub use self::unavailable::Unavailable;
 pub use detcd_convert::Answer;
 
 /// How often a waiting reader checks whether a snapshot installation has finished.
@@ -169,7 +171,7 @@ impl<R: Runtime> State<R> {
         self.read_core().last_applied.clone()
     }
 
-    /// The earlier name of [`last_applied`](Self::last_applied).
+    #[deprecated(note = "use `last_applied`")]
     pub fn mark(&self) -> LastApplied {
         self.last_applied()
     }
@@ -184,7 +186,7 @@ impl<R: Runtime> State<R> {
         read(&core.machine, &core.last_applied)
     }
 
-    /// The earlier name of [`with_last_applied`](Self::with_last_applied).
+    #[deprecated(note = "use `with_last_applied`")]
     pub fn with_mark<T>(&self, read: impl FnOnce(&Machine, &LastApplied) -> T) -> T {
         self.with_last_applied(read)
     }

@@ -2,12 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use detcd_api::peer::Membership;
 use detcd_api::raftpb::{ConfChange, ConfChangeType};
 use detcd_etcd_format::FileMember;
 use detcd_etcd_format::log::Voting;
 use detcd_machine::MemberAttributes;
-use detcd_raft::{MemberNode, Membership};
 use serde::Deserialize;
+
+use crate::raft_records;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Members {
@@ -67,20 +69,11 @@ impl Members {
     /// Converts the members to a Raft membership. Fails if there are no voters, or if a member has no address.
     pub(super) fn membership(&self) -> Result<Membership, String> {
         let voters = self.known.values().filter(|member| !member.is_learner);
-        let voters: BTreeSet<u64> = voters.map(|member| member.id).collect();
-        if voters.is_empty() {
-            return Err("there are no voting members".to_owned());
-        }
         if let Some(member) = self.known.values().find(|member| member.peer_urls.is_empty()) {
             return Err(format!("no file has the peer URLs of member {:x}", member.id));
         }
-        let node = |member: &FileMember| MemberNode {
-            peer_urls: member.peer_urls.clone(),
-            ..MemberNode::default()
-        };
-        let nodes: BTreeMap<u64, MemberNode> =
-            self.known.iter().map(|(id, member)| (*id, node(member))).collect();
-        Membership::new(vec![voters], nodes).map_err(|error| error.to_string())
+        let members = self.known.iter().map(|(id, member)| (*id, &member.peer_urls));
+        raft_records::membership(voters.map(|member| member.id).collect(), members)
     }
 
     /// Applies a membership change. Returns false if etcd would reject the change.
@@ -145,7 +138,7 @@ mod tests {
     }
 
     fn voters(members: &Members) -> Vec<u64> {
-        members.membership().expect("there is a voter").voter_ids().collect()
+        members.membership().expect("there is a voter").configs.remove(0).ids
     }
 
     #[test]

@@ -18,24 +18,24 @@ mod staging;
 use std::io;
 use std::sync::Arc;
 
+use detcd_api::peer::Empty;
+use detcd_api::peer::entry::Payload;
 use detcd_api::raftpb::{ConfChange, Entry as EtcdEntry, EntryType, HardState};
+use detcd_convert::encode_command;
 use detcd_etcd_format::log::{EtcdLog, LogError, Voting};
 use detcd_etcd_format::{FileMembership, ImportError, SnapshotContent};
-use detcd_raft::{Entry, LogId, Proposal, RaftVote, StoredMembership, codec};
 use detcd_runtime::{Disk, Runtime};
 use detcd_state::Lineage;
 use detcd_storage::{self as storage, LastApplied, StateBuilder};
 use detcd_wal as wal;
 use futures_util::future::BoxFuture;
-use openraft::EntryPayload;
-use openraft::entry::RaftEntry;
-use openraft::vote::leader_id_std::{CommittedLeaderId, LeaderId};
 use prost::Message;
 use tokio::sync::oneshot;
 
 use self::cross_check::Stored;
 use self::members::Members;
 use self::staging::Staging;
+use crate::raft_records;
 
 pub use self::progress::has_changes;
 pub use self::request::RequestError;
@@ -148,7 +148,7 @@ async fn try_stage<R: Runtime>(
 ) -> Result<TakenOver, TakeoverError> {
     let disk: Arc<dyn Disk> = Arc::new(Staging { disk });
     let target = disk.clone();
-    let log = R::blocking(move || convert::<R>(&*target, &folders, lease_ttl_min)).await?;
+    let log = R::blocking(move || convert(&*target, &folders, lease_ttl_min)).await?;
     write_log::<R>(disk, log).await
 }
 
@@ -185,11 +185,7 @@ async fn end_log<R: Runtime>(
     // applied entry (`position`) becomes the commit index.
     let committed = entries.iter().rev().find(|entry| entry.position.index <= state.commit);
     let committed = committed.map_or(position, |entry| entry.position);
-    let vote = RaftVote {
-        leader_id: LeaderId { term: state.term.max(last.term), voted_for: state.vote },
-        committed: false,
-    };
-    log.save_vote(codec::vote_to_peer(&vote).encode_to_vec().into()).await?;
+    log.save_vote(raft_records::vote(state.term.max(last.term), state.vote)).await?;
     let (done, appended) = oneshot::channel();
     log.append(entries, move |result| {
         // Sending succeeds, because the receiver is awaited below.
@@ -226,7 +222,7 @@ pub fn check<R: Runtime>(
 ) -> Result<Checked, TakeoverError> {
     let file = source::database(folders)?;
     let content = SnapshotContent::open(&file)?;
-    let RaftState { log, members, .. } = raft_state::<R>(&content, folders, lease_ttl_min)?;
+    let RaftState { log, members, .. } = raft_state(&content, folders, lease_ttl_min)?;
     if with_keys {
         content.machine(content.state()?)?;
     }
@@ -247,7 +243,7 @@ struct RaftState {
     is_alone: bool,
 }
 
-fn raft_state<R: Runtime>(
+fn raft_state(
     content: &SnapshotContent<'_>,
     folders: &Folders,
     lease_ttl_min: i64,
@@ -264,28 +260,25 @@ fn raft_state<R: Runtime>(
 
     let last_applied = last_applied(&members, term, stored.applied)?;
     let mut later = members.clone();
-    let entries = convert_entries::<R>(&log.entries, &mut later, lease_ttl_min)?;
+    let entries = convert_entries(&log.entries, &mut later, lease_ttl_min)?;
     let is_alone = later == members && members.voting().ids().eq([&log.owner.node_id]);
     Ok(RaftState { stored, log, members, last_applied, entries, is_alone })
 }
 
 fn last_applied(members: &Members, term: u64, index: u64) -> Result<LastApplied, TakeoverError> {
     let membership = members.membership().map_err(TakeoverError::Members)?;
-    let log_id = LogId { leader_id: CommittedLeaderId::new(term), index };
-    let membership =
-        codec::encode_stored_membership(&StoredMembership::new(Some(log_id), membership));
-    Ok(LastApplied { position: codec::position(log_id), membership })
+    Ok(raft_records::last_applied(raft_records::position(term, index), membership))
 }
 
 /// Reads and checks etcd's files, and writes the new database. Returns the content of the new log.
-fn convert<R: Runtime>(
+fn convert(
     disk: &dyn Disk,
     folders: &Folders,
     lease_ttl_min: i64,
 ) -> Result<NewLog, TakeoverError> {
     let file = source::database(folders)?;
     let content = SnapshotContent::open(&file)?;
-    let raft = raft_state::<R>(&content, folders, lease_ttl_min)?;
+    let raft = raft_state(&content, folders, lease_ttl_min)?;
     let revision = write_database(disk, &content, &raft)?;
     let RaftState { stored: FileMembership { applied, .. }, log, last_applied, entries, .. } = raft;
     let (cluster_id, member_id) = (log.owner.cluster_id, log.owner.node_id);
@@ -325,33 +318,28 @@ fn write_database(
     Ok(revision)
 }
 
-fn convert_entries<'a, R: Runtime>(
+fn convert_entries<'a>(
     entries: impl IntoIterator<Item = &'a EtcdEntry>,
     members: &mut Members,
     lease_ttl_min: i64,
 ) -> Result<Vec<wal::Entry>, TakeoverError> {
-    let convert =
-        |entry| Ok(codec::entry_to_wal::<R>(&convert_entry::<R>(entry, members, lease_ttl_min)?));
-    entries.into_iter().map(convert).collect()
+    entries.into_iter().map(|entry| convert_entry(entry, members, lease_ttl_min)).collect()
 }
 
-fn convert_entry<R: Runtime>(
+fn convert_entry(
     entry: &EtcdEntry,
     members: &mut Members,
     lease_ttl_min: i64,
-) -> Result<Entry<R>, TakeoverError> {
+) -> Result<wal::Entry, TakeoverError> {
     let index = entry.index;
     let failed = |source| TakeoverError::Entry { index, source };
     let payload = match entry.r#type() {
         // A new leader's no-op entry.
-        EntryType::EntryNormal if entry.data.is_empty() => EntryPayload::Blank,
+        EntryType::EntryNormal if entry.data.is_empty() => Payload::Blank(Empty {}),
         EntryType::EntryNormal => {
             match request::command(&entry.data, lease_ttl_min).map_err(failed)? {
-                Some((by, command)) => {
-                    let bytes = codec::encode_command(&by, &command);
-                    EntryPayload::Normal(Proposal::from_bytes(&bytes))
-                }
-                None => EntryPayload::Blank,
+                Some((by, command)) => Payload::Command(encode_command(&by, &command)),
+                None => Payload::Blank(Empty {}),
             }
         }
         EntryType::EntryConfChange => {
@@ -360,13 +348,12 @@ fn convert_entry<R: Runtime>(
             let changed = members.apply(&change);
             if changed.map_err(|error| TakeoverError::Members(error.to_string()))? {
                 let membership = members.membership().map_err(TakeoverError::Members)?;
-                EntryPayload::Membership(membership)
+                Payload::Membership(membership)
             } else {
-                EntryPayload::Blank
+                Payload::Blank(Empty {})
             }
         }
         EntryType::EntryConfChangeV2 => return Err(failed(RequestError::Unknown("type"))),
     };
-    let log_id = LogId { leader_id: CommittedLeaderId::new(entry.term), index };
-    Ok(Entry::<R>::new(log_id, payload))
+    Ok(raft_records::entry(raft_records::position(entry.term, index), payload))
 }

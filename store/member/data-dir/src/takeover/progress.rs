@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use detcd_api::peer::entry::Payload;
 use detcd_etcd_format::SnapshotContent;
 use detcd_machine::{AuthCommand, ClusterCommand, Command, LeaseCommand};
-use detcd_raft::{Entry, codec};
 use detcd_runtime::{Disk, Runtime};
 use detcd_wal as wal;
 use futures_util::future::BoxFuture;
-use openraft::EntryPayload;
 
 use super::{Folders, TakeoverError, source};
+use crate::raft_records;
 
 const READ_BYTES_MAX: usize = 1 << 20;
 
@@ -62,8 +62,7 @@ async fn find_change<R: Runtime>(
         for stored in log.read(next..end, READ_BYTES_MAX).await? {
             next = stored.position.index + 1;
             let is_known = known.contains(&(stored.position.term, stored.position.index));
-            if !is_known && !codec::entry_from_wal::<R>(stored).is_ok_and(|it| is_routine::<R>(&it))
-            {
+            if !is_known && !raft_records::payload_of(stored).is_ok_and(is_routine) {
                 return Ok(true);
             }
         }
@@ -72,12 +71,12 @@ async fn find_change<R: Runtime>(
 }
 
 /// Whether no client would miss the entry.
-fn is_routine<R: Runtime>(entry: &Entry<R>) -> bool {
-    match &entry.payload {
-        EntryPayload::Blank => true,
-        EntryPayload::Membership(_) => false,
-        EntryPayload::Normal(proposal) => matches!(
-            proposal.decoded(),
+fn is_routine(payload: Payload) -> bool {
+    match payload {
+        Payload::Blank(_) => true,
+        Payload::Membership(_) => false,
+        Payload::Command(bytes) => matches!(
+            detcd_convert::decode_command(bytes),
             Ok((
                 _,
                 Command::SetMember(_)

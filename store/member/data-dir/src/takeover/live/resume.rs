@@ -82,7 +82,7 @@ async fn rest_of_log<R: Runtime>(
     {
         return Ok(None);
     }
-    let entries = convert_entries::<R>(
+    let entries = convert_entries(
         &log.entries[1..],
         &mut Members::new(Vec::new(), Vec::new()),
         lease_ttl_min,

@@ -8,17 +8,16 @@ use detcd_api::raftpb::{Entry, EntryType, HardState};
 use detcd_etcd_format::log::EtcdLog;
 use detcd_etcd_format::{FileMembership, SnapshotContent};
 use detcd_machine::{Command, Machine};
-use detcd_raft::{LogId, codec};
 use detcd_runtime::Runtime;
 use detcd_state::{State, Step};
 use detcd_storage::{self as storage, Storage};
 use detcd_wal as wal;
-use openraft::vote::leader_id_std::CommittedLeaderId;
 use openraft_rt::{Instant, Select2, Watch};
 
 use super::snapshot::Snapshot;
 use super::tail::Tail;
 use super::{MoveError, Signal, compare};
+use crate::raft_records;
 use crate::takeover::cross_check::{self, Stored};
 use crate::takeover::members::Members;
 use crate::takeover::{
@@ -104,7 +103,7 @@ impl<R: Runtime> Standby<R> {
         let command = request::command(&data, self.lease_ttl_min)
             .map_err(|source| TakeoverError::Entry { index, source })?;
         let step = command.as_ref().map_or(Step::Blank, |(by, command)| Step::Command(by, command));
-        let position = codec::position(LogId { leader_id: CommittedLeaderId::new(term), index });
+        let position = raft_records::position(term, index);
         let advanced = self.state.advance(position, step, |_| ()).await?;
         Ok(match (command, advanced.applied) {
             (Some((_, Command::DeleteRange(delete))), Some(applied)) if applied.outcome.is_ok() => {
@@ -135,7 +134,7 @@ impl<R: Runtime> Standby<R> {
         self.tail.read::<R>().await?;
         let log = self.tail.log.finish()?;
         let rest = self.committed.iter().chain(&log.entries);
-        let entries = convert_entries::<R>(rest, &mut self.members, self.lease_ttl_min)?;
+        let entries = convert_entries(rest, &mut self.members, self.lease_ttl_min)?;
         Ok((log.state, entries))
     }
 }
