@@ -23,6 +23,7 @@ use tower_service::Service;
 use crate::endpoint::{self, EndpointError};
 use crate::failover::Failover;
 use crate::health::Health;
+use crate::login::Login;
 use crate::{Client, Stream};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -46,7 +47,7 @@ type Relay = dyn Fn(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send 
 ///
 /// The channel moves to the next member when the connection breaks, the member responds with `Unavailable` or
 /// refuses a call as a learner, or a caller stops waiting for a response. Open streams stay with their member. The
-/// channel never sends a request twice, because a failed write may have taken effect.
+/// channel never repeats a request that may have taken effect.
 #[derive(Clone)]
 pub struct Channel {
     failover: Arc<Failover<TokioRuntime, Authority, Connection>>,
@@ -122,11 +123,22 @@ impl Channel {
         Self { relay: Some(Arc::new(relay)), interceptor: None, ..self.clone() }
     }
 
+    /// Returns a channel whose calls act as this user. It logs in at the first call, and again when a member refuses
+    /// the token. It also works while authentication is off. A wrong password fails each call.
+    #[must_use]
+    pub fn with_login(&self, name: impl Into<String>, password: impl Into<String>) -> Self {
+        let login = Arc::new(Login::new(self.clone(), name.into(), password.into()));
+        self.with_relay(move |request| {
+            let login = login.clone();
+            Box::pin(async move { login.send(request).await.unwrap_or_else(Status::into_http) })
+        })
+    }
+
     pub fn client(&self) -> Client {
         Client::new(self.clone(), Uri::default())
     }
 
-    async fn send(self, mut request: Request<Body>) -> Result<Response<Body>, StdError> {
+    pub(crate) async fn send(self, mut request: Request<Body>) -> Result<Response<Body>, StdError> {
         if let Some(relay) = &self.relay {
             let (request, on_response) = self.intercept(request);
             return Ok(on_response(relay(request).await));

@@ -24,6 +24,7 @@ mod channel;
 mod endpoint;
 pub mod failover;
 mod health;
+mod login;
 pub mod recipes;
 pub mod tls;
 
