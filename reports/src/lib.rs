@@ -44,5 +44,7 @@ pub use self::text::{failure_text, grouped, omitted_findings, seconds, shown_fin
 pub use self::text_index::index_text;
 pub use self::write::{Written, failure_name, write};
 pub use text_table::aligned;
-// The names of earlier releases.
-pub use {Diagnostics as Story, MinimumCount as Floor};
+#[deprecated(note = "use `Diagnostics`")]
+pub type Story = Diagnostics;
+#[deprecated(note = "use `MinimumCount`")]
+pub type Floor = MinimumCount;

@@ -28,5 +28,9 @@ mod turning_point;
 pub mod workload;
 
 pub use jepsen_like::dice;
-pub use minimum as floor;
 pub use mutation as mutants;
+
+#[deprecated(note = "use `minimum`")]
+pub mod floor {
+    pub use crate::minimum::*;
+}

@@ -1,7 +1,7 @@
 //! Defines how many events, such as crashes, a run must have. A run with fewer is inconclusive.
 
-// The name of earlier releases.
-pub use MinimumCount as Floor;
+#[deprecated(note = "use `MinimumCount`")]
+pub type Floor = MinimumCount;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MinimumCount {

@@ -10,7 +10,9 @@ use scenario_language::named;
 
 pub use crate::actor::Actor;
 pub use crate::drill::Drill;
-pub use crate::minimum::{Counter, Floor, MinimumCount};
+#[expect(deprecated, reason = "a released name")]
+pub use crate::minimum::Floor;
+pub use crate::minimum::{Counter, MinimumCount};
 pub use crate::mistake::Mistake;
 pub use crate::sizes::Sizes;
 pub use crate::speeds::Speeds;

@@ -65,7 +65,7 @@ impl Search<'_> {
         let (mut failed, mut ran) = (0, 0);
         while failed == ran && ran < BRANCHES {
             let pair = (ran..ran + 2).map(|number| Branch { at, number });
-            campaign::each(self.jobs, pair, self.fails, |_, fails| failed += u64::from(fails));
+            campaign::for_each(self.jobs, pair, self.fails, |_, fails| failed += u64::from(fails));
             ran += 2;
         }
         (failed, ran)

@@ -12,7 +12,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Measures detcd beside etcd.
 #[derive(Parser, Debug)]
-#[command(name = "benches-compare")]
+#[command(name = "benches-compare", version)]
 enum Cli {
     #[command(flatten)]
     Comparison(Command),

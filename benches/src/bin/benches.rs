@@ -20,7 +20,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Measures detcd, its simulator and its checkers.
 #[derive(Parser, Debug)]
-#[command(name = "benches")]
+#[command(name = "benches", version)]
 struct Cli {
     #[command(subcommand)]
     command: Command,

@@ -14,7 +14,7 @@ use differential::generate::{Area, program};
 use differential::known_differences::{Hits, RULES};
 use differential::pair::{Pair, Setup};
 use differential::request::Request;
-use differential::session::Session;
+use differential::session::ServerUnderTest;
 use differential::shrink::shrink;
 use differential::states::{self, State};
 use jepsen_like::calls::sequential;
@@ -22,7 +22,7 @@ use jepsen_like::tcp::TcpWorld;
 
 /// Sends the same generated requests to detcd and etcd, and compares the answers.
 #[derive(Parser, Debug)]
-#[command(name = "differential")]
+#[command(name = "differential", version)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -230,7 +230,7 @@ async fn judge_by_model(setup: &Setup, seeds: Range<u64>, requests: usize) -> io
     let (mut answers, mut findings) = (0, 0);
     for seed in seeds {
         for (name, binary) in [("etcd", &setup.etcd), ("detcd", &setup.detcd)] {
-            let session = Session::start(binary, &setup.folder, &flags).await?;
+            let session = ServerUnderTest::start(binary, &setup.folder, &flags).await?;
             let world = TcpWorld::new(seed, vec![session.address().to_owned()]);
             match sequential::run(world, requests).await.map(|calls| calls.count()) {
                 Ok((responses, errors)) => answers += responses + errors,

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use crate::fields::{self, Difference};
 use crate::known_differences::{self, Exchange, Hits};
 use crate::request::Request;
-use crate::session::Session;
+use crate::session::ServerUnderTest;
 
 #[derive(Debug, Clone)]
 pub struct Setup {
@@ -19,8 +19,8 @@ pub struct Setup {
 #[derive(Debug)]
 pub struct Pair {
     setup: Setup,
-    etcd: Session,
-    detcd: Session,
+    etcd: ServerUnderTest,
+    detcd: ServerUnderTest,
     /// Whether the servers have answered a request differently, so that their data may differ.
     differed: bool,
 }
@@ -38,8 +38,8 @@ impl Pair {
         let cheap = ["--bcrypt-cost=4".to_owned()];
         let no_sync = ["--unsafe-no-fsync".to_owned(), cheap[0].clone()];
         let (etcd, detcd) = tokio::join!(
-            Session::start(&setup.etcd, &setup.folder, &no_sync),
-            Session::start(&setup.detcd, &setup.folder, &cheap),
+            ServerUnderTest::start(&setup.etcd, &setup.folder, &no_sync),
+            ServerUnderTest::start(&setup.detcd, &setup.folder, &cheap),
         );
         Ok(Self { setup: setup.clone(), etcd: etcd?, detcd: detcd?, differed: false })
     }

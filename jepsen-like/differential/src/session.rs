@@ -28,13 +28,16 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 const REMOVED_AFTER: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]
-pub struct Session {
+pub struct ServerUnderTest {
     server: Server,
     client: Client<Channel>,
     known: ServerState,
 }
 
-impl Session {
+#[deprecated(note = "use `ServerUnderTest`")]
+pub type Session = ServerUnderTest;
+
+impl ServerUnderTest {
     pub async fn start(binary: &Path, folder: &Path, flags: &[String]) -> io::Result<Self> {
         let server = Server::start(binary, folder, flags)?;
         let client = serving(&server).await?;

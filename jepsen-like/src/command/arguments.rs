@@ -25,7 +25,7 @@ const ROUND_MAX: Duration = Duration::from_secs(10 * 60);
 /// The server is any program with etcd's flags and API. Members listen on 127.0.0.1 and keep their data in a temporary
 /// folder, which is removed at the end. Exit codes: 0 pass, 1 violation, 2 inconclusive, 3 the test itself failed.
 #[derive(Parser, Debug)]
-#[command(name = "jepsen-like")]
+#[command(name = "jepsen-like", version)]
 pub(super) struct Cli {
     #[command(subcommand)]
     pub(super) command: Command,

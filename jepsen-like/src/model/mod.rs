@@ -17,7 +17,10 @@ mod valid;
 pub use difference::difference;
 pub use read::Unanswerable;
 pub use span::Span;
-pub use state::{Change, Savepoint, Savepoint as Mark, State};
+pub use state::{Change, Savepoint, State};
 pub use store::{Accounts, Command, Grant, Requester, Store, Tables};
 pub(crate) use store::{Answer, Effect};
 pub use valid::{Invalid, OPERATIONS_MAX, validate};
+
+#[deprecated(note = "use `Savepoint`")]
+pub type Mark = Savepoint;

@@ -56,8 +56,13 @@ pub use self::recorder::{Recorder, SavedSnapshot, Tally};
 pub use self::refusal::{End, end_of};
 pub use self::rounds::{RealWorld, Round, Rounds};
 pub use self::session::Session;
-pub use self::start_clients::{ClientSetup, ClientSetup as Crew, Tasks};
+pub use self::start_clients::{ClientSetup, Tasks};
 pub use self::stop::StopSign;
 pub use self::version::Version;
-pub use self::watcher::{Progress, Watcher, WatcherMode, WatcherMode as Habit};
+pub use self::watcher::{Progress, Watcher, WatcherMode};
 pub use self::world::{Channel, Elapsed, WINDOW_BYTES, World};
+
+#[deprecated(note = "use `ClientSetup`")]
+pub type Crew<M> = ClientSetup<M>;
+#[deprecated(note = "use `WatcherMode`")]
+pub type Habit = WatcherMode;

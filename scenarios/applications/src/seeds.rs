@@ -55,7 +55,7 @@ pub(crate) fn run_all<S: Default + Debug + Send + 'static>(
     };
     let jobs = thread::available_parallelism().map_or(1, usize::from);
     let tasks = seeds.clone().take_while(|_| !has_failed.load(Ordering::Relaxed));
-    campaign::each(jobs, tasks, work, |_, (seed, result, took)| match result {
+    campaign::for_each(jobs, tasks, work, |_, (seed, result, took)| match result {
         Ok(record) if record.problem.is_none() => reached.extend(record.reached),
         result => _ = failed.insert(seed, (result, took)),
     });

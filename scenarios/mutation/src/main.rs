@@ -8,7 +8,7 @@ use mutation::{MechanicalCommand, PatchesCommand};
 
 /// Changes the member's code at random places, and counts how many of these mutants the swarm finds.
 #[derive(Debug, Parser)]
-#[command(name = "cargo mutation", bin_name = "cargo mutation")]
+#[command(name = "cargo mutation", bin_name = "cargo mutation", version)]
 #[command(args_conflicts_with_subcommands = true)]
 struct Arguments {
     #[command(subcommand)]

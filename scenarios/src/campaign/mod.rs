@@ -26,7 +26,9 @@ pub use self::base_seed::base_seed;
 pub(crate) use self::diagnostics::turning_point::sections as turning_point_sections;
 pub use self::diagnostics_quota::DiagnosticsQuota;
 use self::ordered_results::OrderedResults;
-pub use self::pool::for_each as each;
+#[expect(deprecated, reason = "a released name")]
+pub use self::pool::each;
+pub use self::pool::for_each;
 pub use self::scenario_lookup::{Planner, UnknownScenario, find, scripted};
 pub use self::single_run::{Details, invocation, probe, record, run_and_locate, run_one};
 pub(crate) use self::single_run::{probe_branch, probe_history};
@@ -35,8 +37,10 @@ pub use self::tasks::{Batch, Until};
 pub use self::watchdog::Patience;
 pub(crate) use self::watchdog::Watchdog;
 
-// The names of earlier releases.
-pub use {DiagnosticsQuota as StoryQuota, Planner as Subject};
+#[deprecated(note = "use `DiagnosticsQuota`")]
+pub type StoryQuota = DiagnosticsQuota;
+#[deprecated(note = "use `Planner`")]
+pub type Subject = Planner;
 
 /// The maximum number of inconclusive runs per thousand.
 const INCONCLUSIVE_PER_THOUSAND_MAX: usize = 10;
@@ -100,7 +104,7 @@ pub fn run(settings: &Settings, listener: &mut impl Listener) -> Campaign {
     let mut gathered = OrderedResults::new(settings);
     let watchdog = settings.patience.map(Watchdog::new);
     let longest = LongestRun::default();
-    pool::for_each(
+    for_each(
         settings.jobs,
         tasks::tasks(&settings.batches, settings.shard, &longest).enumerate().take_while(|_| {
             !enough.load(Ordering::Relaxed) && !settings.stop.load(Ordering::Relaxed)

@@ -37,6 +37,16 @@ pub fn for_each<T, R: Send>(
     });
 }
 
+#[deprecated(note = "use `for_each`")]
+pub fn each<T, R: Send>(
+    jobs: usize,
+    tasks: impl Iterator<Item = T> + Send,
+    work: impl Fn(T) -> R + Sync,
+    done: impl FnMut(usize, R),
+) {
+    for_each(jobs, tasks, work, done);
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::{AtomicBool, Ordering};

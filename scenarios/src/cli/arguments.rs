@@ -5,14 +5,14 @@ use std::path::PathBuf;
 use clap::{Args, Parser, Subcommand};
 use reports::Shard;
 
-use super::values::{Budget, Moment, RunName, SeedRange};
+use super::values::{Moment, RunName, SeedRange, TimeLimit};
 
 /// Simulates detcd clusters under faults and checks the results.
 ///
 /// Without a command, it runs for a minute: scripted scenarios, then random ones. Exit codes: 0 pass, 1
 /// violation, 2 inconclusive (too little happened), 3 a failure of the harness, 4 invalid input.
 #[derive(Debug, Parser)]
-#[command(name = "cargo sim --", bin_name = "cargo sim --")]
+#[command(name = "cargo sim --", bin_name = "cargo sim --", version)]
 pub(super) struct Arguments {
     #[command(subcommand)]
     pub(super) command: Option<Command>,
@@ -58,7 +58,7 @@ impl From<OneRun> for RunName {
 pub(super) struct Check {
     /// Time limit. Scripts that do not fit are skipped and listed.
     #[arg(long, default_value = "120s")]
-    pub(super) budget: Budget,
+    pub(super) budget: TimeLimit,
     /// Run every built-in script, even after the time limit.
     #[arg(long)]
     pub(super) all_scripts: bool,
@@ -98,7 +98,7 @@ pub(super) enum Command {
         run: OneRun,
         /// Time limit for the search.
         #[arg(long, default_value = "50s")]
-        budget: Budget,
+        budget: TimeLimit,
     },
     /// Finds the moment at which a failure became inevitable, and shows the events then.
     Cause {
@@ -106,7 +106,7 @@ pub(super) enum Command {
         run: OneRun,
         /// Time limit for the search.
         #[arg(long, default_value = "50s")]
-        budget: Budget,
+        budget: TimeLimit,
     },
     /// Runs scripted scenarios.
     Scripted {
@@ -134,7 +134,7 @@ pub(super) enum Command {
     Soak {
         /// The time limit, such as 8h [default: none].
         #[arg(long = "for", value_name = "TIME")]
-        time: Option<Budget>,
+        time: Option<TimeLimit>,
         /// The first seed, or a string to hash into one, such as a commit ID [default: the current commit].
         #[arg(long, value_name = "REV")]
         base_seed: Option<String>,
@@ -143,7 +143,7 @@ pub(super) enum Command {
     Explore {
         /// The time limit. The current round of runs still ends.
         #[arg(long = "for", value_name = "TIME", default_value = "10m")]
-        time: Budget,
+        time: TimeLimit,
         /// The first seed, or a string to hash into one, such as a commit ID [default: the current commit].
         #[arg(long, value_name = "REV")]
         base_seed: Option<String>,

@@ -10,7 +10,7 @@ use super::arguments::Common;
 use super::campaigns::{jobs, named};
 use super::screen::say;
 use super::values::RunName;
-use crate::campaign::{Batch, Planner, each, find};
+use crate::campaign::{Batch, Planner, find, for_each};
 use crate::panics::Slot;
 use crate::run::{Options, Ran, simulate};
 use sim::trace::Digest;
@@ -69,7 +69,7 @@ fn digests(
     let tasks = (0..runs.len()).flat_map(|run| (0..times).map(move |_| run));
     let mut all: Vec<Result<Vec<Digest>, CommandError>> =
         runs.iter().map(|_| Ok(Vec::new())).collect();
-    each(
+    for_each(
         jobs(common),
         tasks,
         |run| (run, quietly(runs[run].0, runs[run].1, false).map(|ran| ran.digest)),

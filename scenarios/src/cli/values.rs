@@ -113,20 +113,20 @@ impl FromStr for Moment {
 
 /// A time limit, such as 120s, 10m or 8h.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Budget(pub(super) Duration);
+pub(super) struct TimeLimit(pub(super) Duration);
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("write a positive duration, such as 120s, 10m or 8h")]
-pub(super) struct BudgetError;
+pub(super) struct TimeLimitError;
 
-impl FromStr for Budget {
-    type Err = BudgetError;
+impl FromStr for TimeLimit {
+    type Err = TimeLimitError;
 
-    fn from_str(text: &str) -> Result<Self, BudgetError> {
+    fn from_str(text: &str) -> Result<Self, TimeLimitError> {
         Span::parse(text, &["s", "m", "h"])
             .filter(|time| !time.is_zero())
             .map(Self)
-            .ok_or(BudgetError)
+            .ok_or(TimeLimitError)
     }
 }
 
@@ -160,10 +160,10 @@ mod tests {
     #[test]
     fn a_budget_has_a_unit() {
         for (text, seconds) in [("1s", 1), ("120s", 120), ("10m", 600), ("8h", 28_800)] {
-            assert_eq!(text.parse(), Ok(Budget(Duration::from_secs(seconds))), "{text}");
+            assert_eq!(text.parse(), Ok(TimeLimit(Duration::from_secs(seconds))), "{text}");
         }
         for text in ["", "5", "s", "0s", "-1s", "+1s", "1.5s", "1d", "1 s", "99999999999s"] {
-            assert_eq!(text.parse::<Budget>(), Err(BudgetError), "{text}");
+            assert_eq!(text.parse::<TimeLimit>(), Err(TimeLimitError), "{text}");
         }
     }
 

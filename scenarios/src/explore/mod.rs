@@ -54,7 +54,7 @@ impl Explorer {
             (candidate, run.verdict, reached)
         };
         let mut results = BTreeMap::new();
-        campaign::each(jobs, candidates.into_iter(), run, |order, result| {
+        campaign::for_each(jobs, candidates.into_iter(), run, |order, result| {
             _ = results.insert(order, result)
         });
         for (candidate, verdict, reached) in results.into_values() {

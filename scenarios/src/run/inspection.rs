@@ -8,7 +8,6 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 
-use detcd_node::window;
 use sim::cluster::{Cluster, Content, DiskCopy, FileSize, Status, View};
 use sim::network::NetworkOptions;
 use sim::trace::{Digest, Event, Origin};
@@ -42,7 +41,7 @@ pub struct Member {
     /// The state that the member reported.
     pub status: Status,
     /// The internal state of the process, if it serves.
-    pub view: Option<window::View>,
+    pub view: Option<detcd_node::inspect::View>,
     pub files: Vec<FileSize>,
     /// The data that a restarted process would find, or why it would not start.
     pub current: Result<Content, String>,

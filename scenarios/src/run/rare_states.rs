@@ -290,7 +290,7 @@ impl RareStateScan {
 mod tests {
     use std::collections::BTreeSet;
 
-    use detcd_node::wal::Reach;
+    use detcd_node::wal::DurableEnd;
 
     use super::*;
     use crate::run::Outage;
@@ -332,7 +332,12 @@ mod tests {
             record(0, 1, 0, started(0, 0, 0)),
             record(1, 1, 0, Observation::Voted { term: 1, candidate: 1 }),
             record(2, 1, 0, leads(1, true)),
-            record(3, 1, 0, Observation::Durable { index: 3, term: 1, reach: Reach::default() }),
+            record(
+                3,
+                1,
+                0,
+                Observation::Durable { index: 3, term: 1, reach: DurableEnd::default() },
+            ),
         ];
         assert_eq!(look(&records, &[], &[]), Reached::new());
     }

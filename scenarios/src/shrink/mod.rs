@@ -194,7 +194,7 @@ impl Search<'_> {
         attempt: impl Fn(R) -> Option<T> + Sync,
     ) -> Option<T> {
         let mut found = BTreeMap::new();
-        campaign::each(self.jobs, runs, attempt, |order, result| {
+        campaign::for_each(self.jobs, runs, attempt, |order, result| {
             found.extend(result.map(|it| (order, it)));
         });
         found.into_values().next()

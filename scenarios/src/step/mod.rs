@@ -23,10 +23,13 @@ pub use scenario_language::{
 pub use self::accident::{Accident, AccidentKind, VolumeDamage};
 pub use self::kind::{OtherKind, StepKind};
 pub use self::machine_fault::{Damage, MachineFault, MachineFaultKind};
-pub use self::maintenance::{Maintenance, Maintenance as Upkeep};
+pub use self::maintenance::Maintenance;
 pub use self::membership_change::{MembershipChange, MembershipChangeKind};
 pub use self::reload::Reload;
 pub use self::trigger::Trigger;
+
+#[deprecated(note = "use `Maintenance`")]
+pub type Upkeep = Maintenance;
 
 /// The number of parallel client sessions that a `grant` step uses to grant its leases.
 pub const GRANTERS: usize = 40;

@@ -6,8 +6,10 @@ mod json;
 mod machine;
 mod snapshot_restore;
 
+#[expect(deprecated, reason = "a released name")]
+pub use jepsen_like::workload::Crew;
 pub use jepsen_like::workload::{
-    Administrator, Ask, Asked, Caretaker, Client, ClientSetup, Crew, Endpoints, Holder, Knowledge,
+    Administrator, Ask, Asked, Caretaker, Client, ClientSetup, Endpoints, Holder, Knowledge,
     Locker, Login, MaintenanceSession, Observer, Progress, Recorder, SavedSnapshot, StopSign,
     Tally, Tasks, User, Version, Wanted, Watcher, burst, fill, fill_until, grant_many, set_up,
 };

@@ -35,7 +35,7 @@ pub use client::{ClientHost, ConnectError, PROXY, run_client};
 pub use discovery::DiscoveryService;
 pub use disk_content::{Content, DiskCopy, FileSize, LogEntry, Recovered, View};
 pub use membership::Newcomer;
-pub use observed::{Observed, Record, Status, Witness};
+pub use observed::{DiskFinding, Observed, Record, Status};
 pub use tls::{CERTIFICATE_USER, proxy_tls_flags};
 
 #[derive(Debug, Clone)]

@@ -25,12 +25,12 @@ pub struct Record {
     pub incarnation: u64,
     pub observation: Observation,
     /// What the simulator found wrong with the member's disk at the time of the observation, if anything.
-    pub witness: Option<Witness>,
+    pub witness: Option<DiskFinding>,
 }
 
 /// A problem that the simulator finds when it compares a member's report with the member's disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Witness {
+pub enum DiskFinding {
     /// A power loss could remove data that the member reports as durable.
     AtRisk {
         file: String,
@@ -330,14 +330,16 @@ fn update(status: &mut Status, observation: &Observation) {
 }
 
 /// Compares an observation with the state of the disk, and returns the contradiction, if any.
-fn look(disk: &SimDisk, has_lost_disk: bool, observation: &Observation) -> Option<Witness> {
+fn look(disk: &SimDisk, has_lost_disk: bool, observation: &Observation) -> Option<DiskFinding> {
     match observation {
-        Observation::Started { .. } if has_lost_disk || disk.is_damaged() => Some(Witness::Damaged),
+        Observation::Started { .. } if has_lost_disk || disk.is_damaged() => {
+            Some(DiskFinding::Damaged)
+        }
         // A member that has rejoined abstains, and has no entry beyond the copied state.
         Observation::Started { vote: Some(vote), applied: applied @ 1.., last_log, .. }
             if vote.candidate == 0 && applied == last_log && disk.counters().writes_astray > 0 =>
         {
-            Some(Witness::Damaged)
+            Some(DiskFinding::Damaged)
         }
         // Skips members whose disk was erased, because their reports may still describe the old disk.
         Observation::Durable { reach, .. } if !has_lost_disk => at_risk(disk, reach),
@@ -347,14 +349,14 @@ fn look(disk: &SimDisk, has_lost_disk: bool, observation: &Observation) -> Optio
 
 /// Checks whether a power loss could remove log data that the member reports as durable. `reach` is the end of the
 /// durable data, so all earlier log files must be completely durable.
-fn at_risk(disk: &SimDisk, reach: &DurableEnd) -> Option<Witness> {
+fn at_risk(disk: &SimDisk, reach: &DurableEnd) -> Option<DiskFinding> {
     let is_before = |name: &String| {
         name.starts_with("wal-") && name.ends_with(".log") && name.as_str() < &*reach.file
     };
     let before = disk.names().into_iter().filter(is_before).map(|name| (name, u64::MAX));
     let mut all = before.chain([(reach.file.to_string(), reach.bytes)]);
     all.find_map(|(file, bytes)| {
-        disk.at_risk(&file, bytes).map(|from| Witness::AtRisk { file, from })
+        disk.at_risk(&file, bytes).map(|from| DiskFinding::AtRisk { file, from })
     })
 }
 

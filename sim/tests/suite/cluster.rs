@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use detcd_api::etcdserverpb::PutRequest;
 use openraft_rt::AsyncRuntime;
-use sim::cluster::Witness;
+use sim::cluster::DiskFinding;
 use sim::disk::Aim;
 use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, run_client};
 
@@ -40,14 +40,16 @@ fn syncs_without_effect_are_detected() {
     assert_eq!(sound, vec![]);
     assert!(!lying.is_empty(), "the ineffective syncs were not detected");
     for (member, witness) in lying {
-        let Witness::AtRisk { file, from } = witness else { panic!("not damaged: {witness:?}") };
+        let DiskFinding::AtRisk { file, from } = witness else {
+            panic!("not damaged: {witness:?}")
+        };
         assert_eq!(member, 2);
         assert!(file.starts_with("wal-") && from >= 512, "{file} from {from}");
     }
 }
 
 /// Returns each case in which a member's disk contradicted the member's report.
-fn witnesses(cluster: &Cluster) -> Vec<(usize, Witness)> {
+fn witnesses(cluster: &Cluster) -> Vec<(usize, DiskFinding)> {
     let records = cluster.observed().records_from(0).into_iter();
     records.filter_map(|record| Some((record.member, record.witness?))).collect()
 }

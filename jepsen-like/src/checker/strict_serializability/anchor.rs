@@ -15,14 +15,14 @@ use crate::model::{Span, validate};
 
 /// The response or watch that proved that a revision was committed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::checker) enum Witness {
+pub(in crate::checker) enum Proof {
     /// The response to the operation at this index.
     Operation(usize),
     Watch(WatchId),
 }
 
 /// For each point in time, the highest revision that any client had seen in a response or a watch.
-pub(in crate::checker) type Sightings = RunningMaximum<Witness>;
+pub(in crate::checker) type Sightings = RunningMaximum<Proof>;
 
 /// The operations of a history, grouped by what their responses reveal about their revisions.
 #[derive(Debug)]
@@ -92,7 +92,7 @@ impl<'h> Anchors<'h> {
         operation: &Operation<'h>,
         response: &Response,
         findings: &mut Findings,
-    ) -> Option<Step<Witness>> {
+    ) -> Option<Step<Proof>> {
         let Operation { op, request, .. } = operation;
         let time = operation.end?;
         let revision = response.header().revision;
@@ -106,7 +106,7 @@ impl<'h> Anchors<'h> {
             Some(Effect::WriterCount) => true,
             Some(Effect::Saw) => false,
             Some(Effect::Local | Effect::Aside) => {
-                return Some(Step { time, value: revision, source: Witness::Operation(index) });
+                return Some(Step { time, value: revision, source: Proof::Operation(index) });
             }
             // A compaction's header revision is not tied to a linearization point, so it proves nothing.
             Some(Effect::Compacted) => return None,
@@ -126,7 +126,7 @@ impl<'h> Anchors<'h> {
         }
         let anchored = if wrote { &mut self.writes } else { &mut self.readers };
         anchored.push((revision, index));
-        Some(Step { time, value: revision, source: Witness::Operation(index) })
+        Some(Step { time, value: revision, source: Proof::Operation(index) })
     }
 
     fn keep_one_owner_each(&mut self, findings: &mut Findings) {
@@ -183,8 +183,8 @@ impl<'h> Anchors<'h> {
             self.first_gap()
         );
         let op = match source.source {
-            Witness::Operation(index) => self.operations.get(index).map(|operation| operation.op),
-            Witness::Watch(_) => None,
+            Proof::Operation(index) => self.operations.get(index).map(|operation| operation.op),
+            Proof::Watch(_) => None,
         };
         Some(violation("PHANTOM", text).at(op, source.time))
     }
@@ -327,7 +327,7 @@ pub(in crate::checker) fn may_delete(request: &Request, key: &[u8]) -> bool {
 }
 
 /// The highest revision that a watch event shows. `None` if the event shows no revision.
-pub(super) fn watched(event: &Event) -> Option<Step<Witness>> {
+pub(super) fn watched(event: &Event) -> Option<Step<Proof>> {
     let Event::Watch(line) = event else { return None };
     let value = match &line.record {
         WatchRecord::Created { revision, .. }
@@ -338,5 +338,5 @@ pub(super) fn watched(event: &Event) -> Option<Step<Witness>> {
         }
         WatchRecord::Canceled { .. } | WatchRecord::Broken { .. } => return None,
     };
-    Some(Step { time: line.time, value, source: Witness::Watch(line.watch) })
+    Some(Step { time: line.time, value, source: Proof::Watch(line.watch) })
 }

@@ -4,7 +4,7 @@
 
 use std::collections::HashMap;
 
-use super::anchor::{Anchors, Effect, Witness, effect, watched};
+use super::anchor::{Anchors, Effect, Proof, effect, watched};
 use super::evidence::Evidence;
 use super::{Findings, Violation, violation};
 use crate::checker::running_maximum::Step;
@@ -70,7 +70,7 @@ fn describe(
     rule: Rule,
 ) -> Violation {
     let Operation { op, client, member, call, request, .. } = operation;
-    let (who, witness) = &known.source;
+    let (who, proof) = &known.source;
     let (guarantee, did) = match rule {
         Rule::Read => ("STALE_READ", "saw"),
         Rule::Write => ("REAL_TIME", "made"),
@@ -83,13 +83,13 @@ fn describe(
         Seconds(known.time),
         call = Seconds(call)
     );
-    violation(guarantee, text).at(*op, *call).at(*witness, known.time)
+    violation(guarantee, text).at(*op, *call).at(*proof, known.time)
 }
 
-fn describe_witness(anchors: &Anchors<'_>, known: &Step<Witness>) -> (String, Option<OpId>) {
+fn describe_witness(anchors: &Anchors<'_>, known: &Step<Proof>) -> (String, Option<OpId>) {
     match known.source {
-        Witness::Watch(watch) => (format!("watch {watch}"), None),
-        Witness::Operation(index) => match anchors.operations.get(index) {
+        Proof::Watch(watch) => (format!("watch {watch}"), None),
+        Proof::Operation(index) => match anchors.operations.get(index) {
             Some(other) => (format!("{} by operation {}", other.request, other.op), Some(other.op)),
             None => ("an operation".to_owned(), None),
         },
@@ -143,7 +143,7 @@ impl RealTime {
                 self.open.remove(op);
             }
             Event::Watch(_) => {
-                if let Some(Step { time, value, source: Witness::Watch(watch) }) = watched(event) {
+                if let Some(Step { time, value, source: Proof::Watch(watch) }) = watched(event) {
                     self.show(Step { time, value, source: RevisionSource::Watch(watch) });
                 }
             }

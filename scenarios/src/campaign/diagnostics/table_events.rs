@@ -107,7 +107,7 @@ impl Moment {
     }
 }
 
-struct Witnesses {
+struct Evidence {
     operations: BTreeSet<OpId>,
     /// The timestamps of the events that prove the violation, except the starts and ends of `operations`.
     times: BTreeSet<Micros>,
@@ -115,7 +115,7 @@ struct Witnesses {
     streams: BTreeSet<WatchId>,
 }
 
-impl Witnesses {
+impl Evidence {
     fn of(ran: &Ran, judged: &Judged, operations: &[Operation<'_>]) -> Self {
         let mut times: BTreeSet<Micros> = judged.times.iter().copied().collect();
         for time in operations.iter().flat_map(|operation| [Some(operation.call), operation.end]) {
@@ -144,17 +144,17 @@ pub(super) fn of(ran: &Ran, judged: &Judged) -> Vec<Moment> {
     let all = ran.history.operations();
     let is_witness = |operation: &&Operation<'_>| judged.witnesses.contains(&operation.op);
     let operations: Vec<Operation<'_>> = all.list.iter().filter(is_witness).copied().collect();
-    let witnesses = Witnesses::of(ran, judged, &operations);
+    let evidence = Evidence::of(ran, judged, &operations);
     let clients: BTreeSet<ClientId> = operations.iter().map(|operation| operation.client).collect();
     let of_clients = all.list.iter().filter(|operation| clients.contains(&operation.client));
     let weight = |operation: &Operation<'_>| {
-        let is_witness = witnesses.operations.contains(&operation.op);
+        let is_witness = evidence.operations.contains(&operation.op);
         if is_witness { Importance::Witness } else { Importance::Beside }
     };
     let roles = Roles::of(&ran.history);
     let mut moments: Vec<Moment> =
         of_clients.flat_map(|it| of_operation(it, weight(it), &roles)).collect();
-    let changes = leases::changes(&ran.history, &operations, &witnesses.times);
+    let changes = leases::changes(&ran.history, &operations, &evidence.times);
     moments.extend(changes.iter().flat_map(of_lease));
     let end = micros(ran.simulated);
     moments.extend(ran.faults.iter().flat_map(|fault| of_fault(fault, end)));
@@ -167,11 +167,11 @@ pub(super) fn of(ran: &Ran, judged: &Judged) -> Vec<Moment> {
         let told = match event {
             Event::Observed(seen) => of_member(&seen.fact, durable.entry(seen.member).or_default())
                 .map(|(weight, text)| (Actor::Member(seen.member), weight, text)),
-            event => of_event(event, &witnesses),
+            event => of_event(event, &evidence),
         };
         if let Some((actor, weight, text)) = told {
             let at = event.time();
-            let weight = witnesses.weight(at, weight);
+            let weight = evidence.weight(at, weight);
             moments.push(Moment { at, until: at, actor, weight, text: clip(&text) });
         }
     }
@@ -332,9 +332,9 @@ pub(super) fn of_member(fact: &Fact, durable: &mut u64) -> Option<(Importance, S
 }
 
 /// Describes an event other than `Event::Observed`. `None` if the event concerns neither the evidence nor the members.
-fn of_event(event: &Event, witnesses: &Witnesses) -> Option<(Actor, Importance, String)> {
+fn of_event(event: &Event, evidence: &Evidence) -> Option<(Actor, Importance, String)> {
     Some(match event {
-        Event::Watch(line) if witnesses.watches.contains(&line.watch) => {
+        Event::Watch(line) if evidence.watches.contains(&line.watch) => {
             let weight = match line.record {
                 WatchRecord::Events { .. } | WatchRecord::Progress { .. } => Importance::Tick,
                 _ => Importance::Detail,
@@ -342,14 +342,14 @@ fn of_event(event: &Event, witnesses: &Witnesses) -> Option<(Actor, Importance, 
             let text = format!("member {}: {}", line.member, descriptions::record(&line.record));
             (Actor::Watch(line.watch), weight, text)
         }
-        Event::Leader(line) if witnesses.streams.contains(&line.stream) => {
+        Event::Leader(line) if evidence.streams.contains(&line.stream) => {
             let text = format!("member {}: {} leads {}", line.member, line.key, line.election);
             (Actor::Stream(line.stream), Importance::Detail, text)
         }
         Event::Applied(applied) => {
             let (index, revision) = (applied.index, applied.revision);
             let text = format!("applies {index}: revision {revision}");
-            match applied.op.filter(|op| witnesses.operations.contains(op)) {
+            match applied.op.filter(|op| evidence.operations.contains(op)) {
                 Some(op) => {
                     let text = format!("{text} (operation {op})");
                     (Actor::Member(applied.member), Importance::Detail, text)

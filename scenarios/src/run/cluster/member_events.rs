@@ -12,7 +12,7 @@ use super::attribution;
 use crate::run::faults::fault_log::FaultRecord;
 use crate::run::model_log::{Passwords, decode};
 use crate::workload::{automatic_compaction, lease_change};
-use sim::cluster::{Record, Witness};
+use sim::cluster::{DiskFinding, Record};
 
 /// Returns all events sorted by time. At equal times, events of members come before events of clients.
 pub(crate) fn merge(
@@ -58,11 +58,11 @@ pub(crate) fn tell(record: &Record, names: &dyn Fn(u64) -> Option<usize>, events
 /// as durable.
 fn witnessed(record: &Record) -> Option<Fact> {
     match (record.witness.as_ref()?, &record.observation) {
-        (Witness::Damaged, _) => Some(Fact::Damaged),
-        (Witness::AtRisk { file, from }, Observation::Durable { index, term, .. }) => {
+        (DiskFinding::Damaged, _) => Some(Fact::Damaged),
+        (DiskFinding::AtRisk { file, from }, Observation::Durable { index, term, .. }) => {
             Some(Fact::AtRisk { last: log_id(*term, *index), file: file.clone(), from: *from })
         }
-        (Witness::AtRisk { .. }, _) => None,
+        (DiskFinding::AtRisk { .. }, _) => None,
     }
 }
 
@@ -234,7 +234,7 @@ fn micros(time: Duration) -> Micros {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use detcd_node::wal::Reach;
+    use detcd_node::wal::DurableEnd;
 
     use super::*;
 
@@ -269,7 +269,7 @@ mod tests {
             record(990, role(2, false, true)),
             record(1_000, role(2, true, false)),
             record(1_100, appended),
-            record(2_000, Observation::Durable { index: 7, term: 2, reach: Reach::default() }),
+            record(2_000, Observation::Durable { index: 7, term: 2, reach: DurableEnd::default() }),
             record(2_010, Observation::Committed { index: 7, term: 2 }),
             record(2_020, applied(7, 2, 3)),
             record(2_030, Observation::SnapshotBuilt { index: 7, term: 2 }),
@@ -313,10 +313,10 @@ mod tests {
         };
         let mut told = [
             record(1_000, started),
-            record(2_000, Observation::Durable { index: 8, term: 4, reach: Reach::default() }),
+            record(2_000, Observation::Durable { index: 8, term: 4, reach: DurableEnd::default() }),
         ];
-        told[0].witness = Some(Witness::Damaged);
-        told[1].witness = Some(Witness::AtRisk { file: "wal".to_owned(), from: 512 });
+        told[0].witness = Some(DiskFinding::Damaged);
+        told[1].witness = Some(DiskFinding::AtRisk { file: "wal".to_owned(), from: 512 });
         let last = LogId { term: 4, index: 8 };
         let vote = Some(Vote { candidate: 9, is_committed: true });
         let last_log = LogId { term: 2, index: 7 };

@@ -146,8 +146,8 @@ pub struct Recovered {
     pub torn_tail_bytes: u64,
 }
 
-/// The earlier name of [`DurableEnd`].
-pub use self::DurableEnd as Reach;
+#[deprecated(note = "use `DurableEnd`")]
+pub type Reach = DurableEnd;
 
-/// The earlier name of [`DurableEndReader`].
-pub use self::DurableEndReader as Reached;
+#[deprecated(note = "use `DurableEndReader`")]
+pub type Reached = DurableEndReader;

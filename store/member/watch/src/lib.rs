@@ -50,7 +50,7 @@ mod response_stream;
 mod roster;
 mod sender;
 mod service;
-mod session;
+mod stream;
 mod subscription;
 mod suspension;
 mod sync;
@@ -68,5 +68,5 @@ pub use self::service::{Member, Options, WatchService};
 pub use self::subscription::{NO_WATCHER, Subscription};
 pub use self::watcher::{Interest, Watcher, WatcherId};
 
-/// The earlier name of [`WatcherStatus`].
-pub use self::WatcherStatus as Watching;
+#[deprecated(note = "use `WatcherStatus`")]
+pub type Watching = WatcherStatus;

@@ -19,7 +19,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::hub::Hub;
 use super::response_stream::ResponseStream;
-use super::session::{Session, requires_leader};
+use super::stream::{WatchStream, requires_leader};
 
 /// Capacity of the channel that carries groups of responses from a stream's task to its connection.
 const GROUP_COUNT_MAX: usize = 8;
@@ -129,11 +129,11 @@ impl<R: Runtime> WatchService<R> {
         let (responses, receiver) = mpsc::channel(GROUP_COUNT_MAX + 1);
         // This slot is reserved for the final status, which must reach the client even if the channel is full.
         let last_word = responses.clone().try_reserve_owned().expect("the channel is new");
-        let mut session = Session::new(self.clone(), account, metadata);
+        let mut stream = WatchStream::new(self.clone(), account, metadata);
         // The task ends when the client disconnects or the member stops.
         drop(R::spawn(async move {
             // `run` only borrows its arguments, because the task would reserve memory for each move of them.
-            if let Err(status) = session.run(&mut requests, &responses).await {
+            if let Err(status) = stream.run(&mut requests, &responses).await {
                 last_word.send(Err(status));
             }
         }));

@@ -14,14 +14,14 @@ use crate::support::language::{
 
 /// The machine on which a script runs.
 #[derive(Default)]
-struct Session {
+struct Interpreter {
     machine: Machine,
     store: Store,
     readers: BTreeMap<String, RangeReader>,
     shows_events: bool,
 }
 
-impl Session {
+impl Interpreter {
     fn answer(&mut self, line: &str) -> Vec<String> {
         let mut words = Words::new(line);
         match line.split_whitespace().next().expect("a command") {
@@ -217,12 +217,12 @@ fn show_revisions(revisions: &[Revision]) -> String {
 
 /// Runs a script, and returns the script with the actual output.
 fn run(script: &str) -> String {
-    let mut session = Session::default();
+    let mut interpreter = Interpreter::default();
     let mut out = String::new();
     for line in script.lines() {
         if let Some(command) = line.strip_prefix("> ") {
             out.extend([line, "\n"]);
-            for answer in session.answer(command) {
+            for answer in interpreter.answer(command) {
                 out.extend(["  ", &answer, "\n"]);
             }
         } else if line.is_empty() || line.starts_with('#') {

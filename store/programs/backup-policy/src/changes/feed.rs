@@ -9,7 +9,7 @@ use detcd_runtime::Runtime;
 use tonic::{Status, Streaming};
 
 use super::connection::{Connection, paced, text, within};
-use super::file::Witness;
+use super::file::LastChange;
 
 /// The memory of waiting events, beyond which they must be stored. One response may exceed it.
 const WAITING_BYTES_MAX: usize = 8 << 20;
@@ -57,14 +57,16 @@ pub(super) struct Feed {
 }
 
 impl Feed {
-    /// Starts after `revision`, if the member agrees that `witness` was the last change until then.
+    /// Starts after `revision`, if the member agrees that `last_change` was the last change until then.
     pub(super) async fn open<R: Runtime>(
         member: Box<dyn Connection>,
         revision: i64,
-        witness: &Witness,
+        last_change: &LastChange,
         patience: Duration,
     ) -> Result<Self, Setback> {
-        if !witness.key.is_empty() && !confirms::<R>(&*member, revision, witness, patience).await? {
+        if !last_change.key.is_empty()
+            && !confirms::<R>(&*member, revision, last_change, patience).await?
+        {
             return Err(Setback::other_history());
         }
         let responses = within::<R, _>(patience, member.watch_all(revision + 1)).await?;
@@ -112,26 +114,26 @@ impl Feed {
     }
 }
 
-/// Whether the member's history has the change `witness` at `revision`. The witness must have a key.
+/// Whether the member's history has the change `last_change` at `revision`. It must have a key.
 pub(super) async fn confirms<R: Runtime>(
     member: &dyn Connection,
     revision: i64,
-    witness: &Witness,
+    last_change: &LastChange,
     patience: Duration,
 ) -> Result<bool, Status> {
     let read = |revision| {
-        let request = RangeRequest { revision, ..RangeRequest::key(witness.key.clone()) };
+        let request = RangeRequest { revision, ..RangeRequest::key(last_change.key.clone()) };
         paced::<R, _>(patience, move || member.range(request.clone()))
     };
-    let found = read(revision).await?.kvs.first().and_then(|it| Witness::of(it).checksum);
-    let mut agrees = found == witness.checksum;
+    let found = read(revision).await?.kvs.first().and_then(|it| LastChange::of(it).checksum);
+    let mut agrees = found == last_change.checksum;
     if agrees && found.is_none() {
         // An unrelated cluster lacks the deleted key too, but did not have it before.
         match read(revision - 1).await {
             Err(status) if Error::from_status(&status) == Some(Error::Compacted) => {}
             before => {
                 agrees = !before?.kvs.is_empty()
-                    || has_event::<R>(member, revision, &witness.key, patience).await?;
+                    || has_event::<R>(member, revision, &last_change.key, patience).await?;
             }
         }
     }

@@ -173,7 +173,7 @@ pub(super) struct Entry {
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct State {
     #[prost(message, required, tag = 1)]
-    pub(super) witness: Witness,
+    pub(super) last_change: LastChange,
     #[prost(bool, tag = 2)]
     pub(super) auth_enabled: bool,
     #[prost(uint64, tag = 3)]
@@ -185,7 +185,7 @@ pub(super) struct State {
 
 /// The last change of a key. A cluster that was restored or replaced may reuse its revision for another change.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Witness {
+pub(super) struct LastChange {
     /// Empty if no change is known.
     #[prost(bytes = "vec", tag = 1)]
     pub(super) key: Vec<u8>,
@@ -194,7 +194,7 @@ pub(super) struct Witness {
     pub(super) checksum: Option<u32>,
 }
 
-impl Witness {
+impl LastChange {
     pub(super) fn of(event: &KeyValue) -> Self {
         let checksum = (event.version > 0).then(|| crc32c::crc32c(&event.encode_to_vec()));
         Self { key: event.key.to_vec(), checksum }

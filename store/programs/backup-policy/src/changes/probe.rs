@@ -23,7 +23,7 @@ pub(super) struct Probe {
     pub(super) time: Time,
     /// How long reading the revision took.
     pub(super) delay: Duration,
-    /// Its witness is still the stored one.
+    /// Its last change is still the stored one.
     pub(super) state: State,
     pub(super) leases: Leases,
     /// Present if they differ from the stored ones.
@@ -49,7 +49,7 @@ impl Probe {
             if summary.state.auth_revision < auth.auth_revision {
                 return Err("a snapshot has outdated users".to_owned());
             }
-            state = State { witness: state.witness, ..summary.state };
+            state = State { last_change: state.last_change, ..summary.state };
             users = Some(summary.users);
         }
 

@@ -9,7 +9,7 @@ use detcd_runtime::Runtime;
 use prost::Message as _;
 
 use super::feed::{Feed, Setback};
-use super::file::{Changes, State, Witness};
+use super::file::{Changes, LastChange, State};
 use super::probe::{Probe, read_leases};
 use super::summary::Leases;
 use super::{ChangeSite, FileName, Summary, Time};
@@ -196,7 +196,7 @@ impl Recorder {
         self.turn += 1;
         let connected = R::timeout(self.patience, site.connect(member)).await;
         let member = connected.map_err(|_| format!("{name} does not answer"))??;
-        Feed::open::<R>(member, self.last.revision, &self.state.witness, self.patience).await
+        Feed::open::<R>(member, self.last.revision, &self.state.last_change, self.patience).await
     }
 
     /// Stores the waiting events in a file that is no mark.
@@ -243,7 +243,7 @@ impl Recorder {
     fn append(&mut self, name: FileName, mut changes: Changes) {
         assert!(self.unwritten.is_none(), "the previous file is stored");
         if let Some(event) = changes.events.last() {
-            changes.state.witness = Witness::of(event);
+            changes.state.last_change = LastChange::of(event);
         }
         let content = changes.encode_to_vec();
         self.last =

@@ -9,7 +9,7 @@ use detcd_etcd_format::{SnapshotContent, encode_row};
 use prost::Message as _;
 
 use super::FileName;
-use super::file::{Entry, State, Users, Witness};
+use super::file::{Entry, LastChange, State, Users};
 
 pub(super) const AUTH_BUCKETS: [&[u8]; 3] = [b"auth", b"authRoles", b"authUsers"];
 
@@ -59,7 +59,7 @@ impl Summary {
         }
         let leases = import.leases.iter().map(|&(id, ttl, _)| (id, ttl)).collect();
         let state = State {
-            witness: Witness::of(&KeyValue::decode(Bytes::from(last_row))?),
+            last_change: LastChange::of(&KeyValue::decode(Bytes::from(last_row))?),
             auth_enabled: import.auth.0,
             auth_revision: import.auth.1,
             leases: checksum(&leases),

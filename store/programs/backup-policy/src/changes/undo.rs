@@ -16,7 +16,7 @@ use prost::Message as _;
 use super::Replay;
 use super::connection::{Connection, is_too_fast, paced, text};
 use super::feed::confirms;
-use super::file::Witness;
+use super::file::LastChange;
 use super::probe::read_leases;
 
 const PAGE_KEYS: i64 = 128;
@@ -72,8 +72,8 @@ impl Undo {
         limit: Duration,
     ) -> Result<Self, String> {
         let moment = replay.route.revision;
-        let (mut past, witness) = past_keys(replay, prefix)?;
-        let is_recognised = recognise::<R>(member, moment, &witness, limit).await?;
+        let (mut past, last_change) = past_keys(replay, prefix)?;
+        let is_recognised = recognise::<R>(member, moment, &last_change, limit).await?;
         let (mut request, mut steps) = (RangeRequest { limit: PAGE_KEYS, ..range }, Vec::new());
         loop {
             let page =
@@ -200,16 +200,16 @@ fn foreign(moment: i64) -> String {
 async fn recognise<R: Runtime>(
     member: &dyn Connection,
     moment: i64,
-    witness: &Witness,
+    last_change: &LastChange,
     limit: Duration,
 ) -> Result<bool, String> {
-    if witness.key.is_empty() {
+    if last_change.key.is_empty() {
         return Ok(false);
     }
-    match confirms::<R>(member, moment, witness, limit).await {
+    match confirms::<R>(member, moment, last_change, limit).await {
         Ok(true) => Ok(true),
         Ok(false) => Err(foreign(moment)),
-        // The witness may lie outside the keys that the user can read.
+        // The last change may lie outside the keys that the user can read.
         Err(status) if status.code() == tonic::Code::PermissionDenied => Ok(false),
         Err(status) => match Error::from_status(&status) {
             Some(Error::Compacted) => Ok(false),
@@ -233,7 +233,7 @@ fn hash(value: &[u8]) -> [u8; 32] {
 fn past_keys(
     replay: &Replay<'_>,
     prefix: &[u8],
-) -> Result<(BTreeMap<Bytes, Past>, Witness), String> {
+) -> Result<(BTreeMap<Bytes, Past>, LastChange), String> {
     let (mut keys, mut last_row) = (BTreeMap::new(), Vec::<u8>::new());
     replay.run(&mut |place, row| {
         match row.value.filter(|_| row.key.starts_with(prefix)) {
@@ -254,7 +254,7 @@ fn past_keys(
         Ok(())
     })?;
     let last = KeyValue::decode(Bytes::from(last_row)).map_err(|error| error.to_string())?;
-    Ok((keys, Witness::of(&last)))
+    Ok((keys, LastChange::of(&last)))
 }
 
 /// Takes at least one step.

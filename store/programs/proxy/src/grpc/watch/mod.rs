@@ -7,11 +7,11 @@
 //! A watcher always knows the next revision that it needs. If its client is too slow or its feed breaks, the watcher is
 //! *detached*, and later opens a new feed at this revision. So no event is lost or repeated, and a feed never waits.
 
+mod client_stream;
 mod feed;
 mod group;
 mod inbox;
 mod pause;
-mod session;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -25,8 +25,8 @@ use futures_util::{FutureExt as _, StreamExt as _, stream};
 use prometheus::IntCounter;
 use tonic::Status;
 
+use self::client_stream::ClientStream;
 use self::group::Group;
-use self::session::Session;
 use super::caller::Caller;
 use super::codec::{Messages, encode};
 use super::namespace::Namespace;
@@ -79,11 +79,11 @@ impl<R: Runtime> Watches<R> {
         account: Account,
         requests: Messages,
     ) -> Messages {
-        let session = Box::new(Session::new(self, caller, account.clone(), requests));
-        stream::try_unfold((session, account), |(mut session, account)| async move {
+        let client = Box::new(ClientStream::new(self, caller, account.clone(), requests));
+        stream::try_unfold((client, account), |(mut client, account)| async move {
             let mut step = Box::pin(async move {
-                let response = account.until_sent(encode(&session.next().await?));
-                Ok::<_, Status>(Some((response, (session, account))))
+                let response = account.until_sent(encode(&client.next().await?));
+                Ok::<_, Status>(Some((response, (client, account))))
             });
             match step.as_mut().now_or_never() {
                 Some(done) => done,

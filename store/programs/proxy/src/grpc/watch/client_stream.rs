@@ -1,4 +1,4 @@
-//! Serves one client's watch stream. The response stream drives the session, so it pauses if the client stops reading.
+//! Serves one client's watch stream. The response stream drives it, so it pauses if the client stops reading.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
@@ -47,7 +47,7 @@ enum Work {
     Resume,
 }
 
-pub(super) struct Session<R: Runtime> {
+pub(super) struct ClientStream<R: Runtime> {
     watches: Arc<Watches<R>>,
     caller: Caller,
     requests: Messages,
@@ -74,7 +74,7 @@ pub(super) struct Session<R: Runtime> {
     turn: u8,
 }
 
-impl<R: Runtime> Session<R> {
+impl<R: Runtime> ClientStream<R> {
     pub(super) fn new(
         watches: Arc<Watches<R>>,
         caller: Caller,
@@ -347,7 +347,7 @@ impl<R: Runtime> Session<R> {
     }
 }
 
-impl<R: Runtime> Drop for Session<R> {
+impl<R: Runtime> Drop for ClientStream<R> {
     fn drop(&mut self) {
         for (serial, watcher) in &self.watchers {
             self.watches.in_group(&watcher.spec, |group| group.leave(*serial));

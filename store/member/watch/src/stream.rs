@@ -42,7 +42,7 @@ const CHECKS_MAX: usize = 8;
 const COVERED_BYTES: usize = 4 << 10;
 
 /// Serves one Watch stream: passes requests to its `Subscription` and sends the responses.
-pub(super) struct Session<R> {
+pub(super) struct WatchStream<R> {
     service: WatchService<R>,
     metadata: MetadataMap,
     subscription: Subscription,
@@ -66,7 +66,7 @@ type Responses = mpsc::Sender<Sent>;
 /// A completed read of the history.
 type Read = (Reading, Result<history_read::Read, HistoryError>);
 
-impl<R: Runtime> Session<R> {
+impl<R: Runtime> WatchStream<R> {
     pub(super) fn new(service: WatchService<R>, account: Account, metadata: MetadataMap) -> Self {
         let subscription = service.hub.subscribe();
         subscription.queue.charge_to(account.events(0));
