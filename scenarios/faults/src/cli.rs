@@ -14,7 +14,7 @@ const SEEDS_MAX: u64 = 100_000;
 
 /// Tests programs that use etcd against a cluster with faults
 #[derive(Parser)]
-#[command(name = "detcd-faults", version, disable_help_subcommand = true)]
+#[command(name = "detcd-faults", version = detcd_version::DESCRIPTION, disable_help_subcommand = true)]
 pub(crate) enum Cli {
     /// Runs a command against a new cluster for each seed, injects faults, and checks the command's calls
     Run(Box<Run>),

@@ -1,6 +1,6 @@
 The versions (contracts S20, S59, S60, S61, S65, S107).
 
-  $ etcd --version
+  $ etcd --version | head -4
   etcd Version: 3.7.* (glob)
   Git SHA: * (glob)
   (Go|Rust) Version: .+ (re)

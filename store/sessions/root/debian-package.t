@@ -24,6 +24,9 @@ The package refuses to install while dpkg has the purge script of etcd-server, w
   $ inside stat -c '%A %U %G' /var/lib/etcd
   drwx------ etcd etcd
   $ inside systemd-analyze verify --man=no --recursive-errors=no etcd.service
+  $ inside ls /usr/share/detcd/monitoring
+  alerts.yaml
+  dashboard.json
 
 Manual pages and completion.
 

@@ -6,9 +6,16 @@ The archive that store/packaging/build writes has the layout of etcd's archive (
   detcd_*.deb: OK (glob)
   detcd_faults-*-py3-none-manylinux*.musllinux*.whl: OK (glob)
   $ mkdir empty && tar -xzf "$dist"/*.tar.gz --strip-components=1 && mv etcd etcdctl etcdutl README.md empty/
+  $ ls monitoring
+  alerts.yaml
+  dashboard.json
 
 The programs need no library (contract S93).
 
+  $ for program in etcd etcdctl etcdutl; do chroot empty /$program --version | tail -1; done
+  detcd \d+\.\d+\.\d+ \(commit [0-9a-f]{9,}\) (re)
+  detcdctl \d+\.\d+\.\d+ \(commit [0-9a-f]{9,}\) (re)
+  detcdutl \d+\.\d+\.\d+ \(commit [0-9a-f]{9,}\) (re)
   $ chroot empty /etcd --version | head -1
   etcd Version: 3.7.* (glob)
 

@@ -122,7 +122,7 @@ impl Cluster {
 
     async fn move_leader(self: &Arc<Self>, target: &Process) -> Result {
         let request = MoveLeaderRequest { target_id: target.node.replica().member_id() };
-        if target.node.replica().leader() == Some(request.target_id) {
+        if target.node.replica().leadership().leader() == Some(request.target_id) {
             return Err("the member already leads".into());
         }
         let moved =
@@ -151,10 +151,11 @@ impl Cluster {
 
     fn expire_tokens(&self) -> Result {
         let processes = self.processes();
-        if !processes.iter().any(|it| it.node.replica().with_auth(|auth| auth.is_enabled())) {
+        if !processes.iter().any(|it| it.node.replica().auth().with_auth(|auth| auth.is_enabled()))
+        {
             return Err("authentication is off; use --auth".into());
         }
-        processes.iter().for_each(|process| process.node.replica().tokens().replaced());
+        processes.iter().for_each(|process| process.node.replica().auth().tokens().replaced());
         Ok(())
     }
 

@@ -29,7 +29,7 @@ const READY: &str = "ready\n";
 pub(crate) async fn stand_in(Etcd { folder, arguments }: Etcd, interrupt: Stop) -> Result {
     let flags = Flags::read(&arguments, std::env::vars_os())?;
     if flags.has("version") {
-        say!("etcd Version: {}\nGit SHA: {}", version::SERVER, version::GIT_SHA);
+        say!("etcd Version: {}\nGit SHA: {}", version::SERVER, detcd_version::COMMIT);
         return Ok(());
     } else if flags.has("help") || flags.has("h") {
         say!(

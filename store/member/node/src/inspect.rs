@@ -86,5 +86,5 @@ impl<R: Runtime> Inspector<R> {
     }
 }
 
-/// The earlier name of [`Inspector`].
-pub use self::Inspector as Window;
+#[deprecated(note = "use `Inspector`")]
+pub type Window<R> = Inspector<R>;

@@ -27,5 +27,7 @@ pub use detcd_transport as grpc;
 pub use detcd_wal as wal;
 pub use detcd_watch as watch;
 
-/// The earlier name of [`inspect`].
-pub use self::inspect as window;
+#[deprecated(note = "use `inspect`")]
+pub mod window {
+    pub use crate::inspect::*;
+}

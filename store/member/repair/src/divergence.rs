@@ -7,7 +7,7 @@ use detcd_runtime::Runtime;
 /// Returns when a majority of the voters agrees on other data than this member's.
 #[deprecated(note = "use `Replica::fence`")]
 pub async fn outvoted<R: Runtime>(replica: &Replica<R>) {
-    while !replica.fence().is_some_and(|fence| fence.is_outvoted) {
+    while !replica.fencing().fence().is_some_and(|fence| fence.is_outvoted) {
         R::sleep(replica.heartbeat()).await;
     }
 }
@@ -19,5 +19,5 @@ pub(crate) fn alarm_for(member: u64) -> Alarm {
 /// Whether a CORRUPT alarm names this member or the whole cluster.
 pub(crate) fn is_in_doubt<R: Runtime>(replica: &Replica<R>) -> bool {
     let doubts = [0, replica.member_id()].map(alarm_for);
-    replica.alarms().iter().any(|alarm| doubts.contains(alarm))
+    replica.maintenance().alarms().iter().any(|alarm| doubts.contains(alarm))
 }

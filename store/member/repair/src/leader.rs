@@ -14,10 +14,11 @@ use detcd_telemetry::throttle::Throttle;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use openraft_rt::{Instant, WatchReceiver};
-use tonic::Code;
+use tonic::{Code, Request};
 
 use crate::calls::{client, condition};
 use crate::divergence::{alarm_for, is_in_doubt};
+use crate::progress::EXPECTED_BYTES;
 
 /// A transfer may fail only at its end, so the pause after a failure doubles up to this many election timeouts.
 const PAUSE_MAX: u32 = 8;
@@ -50,7 +51,12 @@ fn silent_members<R: Runtime>(replica: &Replica<R>, raft: &Raft<R>) -> Vec<Membe
     if answers.is_empty() {
         return Vec::new();
     }
-    replica.members().into_iter().filter(|member| answers.contains_key(&member.id)).collect()
+    replica
+        .cluster()
+        .members()
+        .into_iter()
+        .filter(|member| answers.contains_key(&member.id))
+        .collect()
 }
 
 /// Does nothing unless the member waits for a repair.
@@ -63,7 +69,7 @@ async fn repair<R: Runtime>(replica: &Replica<R>, member: &Member) -> Result<(),
     if member.name != waiting.name && (waiting.has_files || !member.name.is_empty()) {
         return Err("the member has never run in this cluster under its present name".into());
     }
-    let mut others = replica.members();
+    let mut others = replica.cluster().members();
     others.retain(|other| ![member.id, replica.member_id()].contains(&other.id));
     let conditions = join_all(others.iter().map(|other| condition(replica, other))).await;
     if conditions.iter().any(|it| it.as_ref().is_err_and(|it| it.code() == Code::Unimplemented)) {
@@ -77,10 +83,13 @@ async fn repair<R: Runtime>(replica: &Replica<R>, member: &Member) -> Result<(),
     let mut client = client(replica, member, Purpose::Snapshot).await.map_err(text)?;
     let mut reader = replica.state().storage().snapshot().await.map_err(text)?;
     reader.build_on(None);
+    let expected_bytes = reader.estimated_bytes();
     let chunks = snapshot_chunks(Default::default(), reader, replica.config().snapshot_send_rate);
     let token = waiting.token;
     let chunks = chunks.map(move |chunk| peer::RejoinChunk { token, data: chunk.data });
-    client.rejoin(chunks).await.map_err(text)?;
+    let mut request = Request::new(chunks);
+    request.metadata_mut().insert(EXPECTED_BYTES, expected_bytes.into());
+    client.rejoin(request).await.map_err(text)?;
     tracing::info!(
         "remote-peer-id" = format!("{:x}", member.id),
         "sent the state to a member that had lost its data"

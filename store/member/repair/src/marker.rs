@@ -96,7 +96,7 @@ pub(crate) async fn request_for_diverged<R: Runtime>(
 
 /// Makes the next start wait for a repair, unless the member is alone.
 pub async fn request<R: Runtime>(replica: &Replica<R>, disk: &Arc<dyn Disk>, stage: Stage) {
-    if replica.members().len() == 1 {
+    if replica.cluster().members().len() == 1 {
         return;
     }
     let marker = Marker { stage, ids: (replica.peers().cluster_id(), replica.member_id()) };

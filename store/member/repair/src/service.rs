@@ -27,6 +27,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::comparison::Comparison;
 use crate::divergence::is_in_doubt;
+use crate::progress::{EXPECTED_BYTES, RejoinProgress};
 use crate::rows::{self, OtherMembers};
 
 const LIMITS: MessageLimits = MessageLimits { request: 1 << 20, response: PEER_MESSAGE_BYTES_MAX };
@@ -36,6 +37,8 @@ pub(crate) type Chunks = BoxStream<'static, Result<peer::RejoinChunk, Status>>;
 /// A snapshot that the leader has begun to send.
 pub(crate) struct Offer {
     pub(crate) chunks: Chunks,
+    /// 0 if the leader gives no estimate.
+    pub(crate) expected_bytes: i64,
     pub(crate) stored: oneshot::Sender<()>,
 }
 
@@ -50,13 +53,29 @@ pub struct RepairService<R: Runtime> {
     is_founding: Arc<AtomicBool>,
     /// Whether the data directory had a dispute at the start.
     was_disputed: Arc<AtomicBool>,
+    progress: Option<RejoinProgress>,
 }
 
 impl<R: Runtime> RepairService<R> {
     /// `ids` is `(cluster_id, member_id)`.
     pub fn new(ids: (u64, u64), member: Arc<OnceLock<Served<R>>>) -> Self {
         let (storage, waiting, comparison, is_founding, was_disputed) = Default::default();
-        Self { ids, member, storage, waiting, comparison, is_founding, was_disputed }
+        Self {
+            ids,
+            member,
+            storage,
+            waiting,
+            comparison,
+            is_founding,
+            was_disputed,
+            progress: None,
+        }
+    }
+
+    /// Makes a rejoin through this service update `progress`.
+    #[must_use]
+    pub fn with_progress(self, progress: RejoinProgress) -> Self {
+        Self { progress: Some(progress), ..self }
     }
 
     /// Makes the member report that it has no data while `is_founding` is true and it has not started.
@@ -102,6 +121,10 @@ impl<R: Runtime> RepairService<R> {
         });
         let own = Handler::from_fn(move |request| methods.answer(request, LIMITS));
         others.with_service(SERVICE_NAME, own.only_calls())
+    }
+
+    pub(crate) fn progress(&self) -> RejoinProgress {
+        self.progress.clone().unwrap_or_default()
     }
 
     pub(crate) fn wait(&self, name: &str, has_files: bool) -> mpsc::Receiver<Offer> {
@@ -167,6 +190,8 @@ impl<R: Runtime> Repair for RepairService<R> {
         &self,
         request: Request<Streaming<peer::RejoinChunk>>,
     ) -> Result<Response<peer::Empty>, Status> {
+        let expected = request.metadata().get(EXPECTED_BYTES).and_then(|it| it.to_str().ok());
+        let expected_bytes = expected.and_then(|it| it.parse().ok()).unwrap_or(0);
         let mut rest = request.into_inner();
         let first = rest.message().await?.unwrap_or_default();
         // A snapshot for an earlier wait may lack entries that the member has acknowledged since.
@@ -174,7 +199,8 @@ impl<R: Runtime> Repair for RepairService<R> {
             return Err(Status::failed_precondition("the member does not wait for this snapshot"));
         };
         let (stored, is_stored) = oneshot::channel();
-        let offer = Offer { chunks: stream::iter([Ok(first)]).chain(rest).boxed(), stored };
+        let chunks = stream::iter([Ok(first)]).chain(rest).boxed();
+        let offer = Offer { chunks, expected_bytes, stored };
         offers.try_send(offer).map_err(|_| Status::unavailable("the member is busy"))?;
         is_stored.await.map_err(|_| Status::aborted("the member has not stored the snapshot"))?;
         Ok(Response::new(peer::Empty {}))
@@ -187,7 +213,7 @@ impl<R: Runtime> Repair for RepairService<R> {
         let request = request.into_inner();
         self.check_recipient((request.cluster_id, request.recipient))?;
         let may_be_wrong = match self.member.get() {
-            Some(member) => member.replica.is_fenced() || is_in_doubt(&member.replica),
+            Some(member) => member.replica.fencing().is_fenced() || is_in_doubt(&member.replica),
             None => self.was_disputed.load(Ordering::Relaxed),
         };
         match (self.storage.get(), self.member.get()) {

@@ -11,8 +11,10 @@ use detcd_runtime::{Disk, Runtime};
 use detcd_telemetry::throttle::Throttle;
 use detcd_tls::Dialer;
 use futures_util::future::join_all;
+use futures_util::{StreamExt, TryStreamExt};
 use openraft_rt::{Instant, Select2};
 
+use crate::progress::RejoinProgress;
 use crate::service::{Offer, RepairService};
 use crate::set_aside;
 
@@ -63,16 +65,21 @@ impl Rejoin<'_> {
         let names = R::blocking(move || disk.list()).await?;
         let has_files = names.iter().any(|name| set_aside::is_data(name));
         let mut offers = service.wait(&self.config.name, has_files);
+        let progress = service.progress();
         loop {
-            let next =
-                R::select2(Box::pin(offers.recv()), Box::pin(self.survey::<R>(callers, has_files)))
-                    .await;
-            let Offer { chunks, stored } = match next {
+            progress.waiting();
+            let surveying = Box::pin(self.survey::<R>(callers, has_files, &progress));
+            let next = R::select2(Box::pin(offers.recv()), surveying).await;
+            let Offer { chunks, expected_bytes, stored } = match next {
                 Select2::First(offer) => offer.expect("the service keeps the sender"),
                 Select2::Second(outcome) => return Ok(outcome),
             };
             self.may_retry = false;
-            if self.replace::<R>(chunks).await? {
+            progress.copying(expected_bytes);
+            let counting = progress.clone();
+            let chunks = chunks.inspect_ok(move |chunk| counting.received(chunk.data.len()));
+            if self.replace::<R>(chunks.boxed()).await? {
+                progress.copied(R::wall_clock());
                 // The leader may be gone.
                 _ = stored.send(());
                 return Ok(Outcome::Rejoined);
@@ -81,7 +88,12 @@ impl Rejoin<'_> {
     }
 
     /// Returns when waiting has become pointless.
-    async fn survey<R: Runtime>(&self, callers: &Callers, has_files: bool) -> Outcome {
+    async fn survey<R: Runtime>(
+        &self,
+        callers: &Callers,
+        has_files: bool,
+        progress: &RejoinProgress,
+    ) -> Outcome {
         let ((cluster_id, id), timeout) = (self.ids, self.config.election_timeout());
         let (begin, mut warnings) = (R::Instant::now(), Throttle::<R>::default());
         loop {
@@ -102,8 +114,12 @@ impl Rejoin<'_> {
             if self.may_retry && begin.elapsed() >= RETRY_AFTER * timeout {
                 return Outcome::Retry;
             }
-            if begin.elapsed() >= ADVICE_AFTER * timeout && warnings.is_due() {
-                advise(replies.iter().any(|reply| reply.confirmed));
+            if begin.elapsed() >= ADVICE_AFTER * timeout {
+                let has_leader = replies.iter().any(|reply| reply.confirmed);
+                progress.blocked(has_leader);
+                if warnings.is_due() {
+                    advise(has_leader);
+                }
             }
             R::sleep(timeout).await;
         }

@@ -3,11 +3,9 @@
 //! Every member checks the permission for a write again when it applies the write. The permission for a read is checked
 //! only here, on the same applied state that provides the result.
 
-use std::pin::Pin;
-
 use bytes::Bytes;
 use detcd_auth::{Credential, LocalTokens, Owner, Tokens};
-use detcd_machine::{Auth, AuthRejection, Machine, Rejection, Requester};
+use detcd_machine::{Auth, AuthRejection, Rejection, Requester};
 use detcd_runtime::Runtime;
 use futures_util::FutureExt;
 
@@ -17,18 +15,30 @@ use crate::Replica;
 #[error("invalid auth token")]
 pub struct InvalidToken;
 
+/// Identifies users and checks their permissions.
+#[derive(Debug, Clone, Copy)]
+pub struct Authorization<'a, R: Runtime> {
+    replica: &'a Replica<R>,
+}
+
 impl<R: Runtime> Replica<R> {
-    pub fn tokens(&self) -> &Tokens<R> {
-        &self.inner.tokens
+    pub fn auth(&self) -> Authorization<'_, R> {
+        Authorization { replica: self }
+    }
+}
+
+impl<'a, R: Runtime> Authorization<'a, R> {
+    pub fn tokens(self) -> &'a Tokens<R> {
+        &self.replica.inner.tokens
     }
 
-    pub fn local_tokens(&self) -> &LocalTokens<R> {
-        &self.inner.local_tokens
+    pub fn local_tokens(self) -> &'a LocalTokens<R> {
+        &self.replica.inner.local_tokens
     }
 
     /// Returns the user of a request. Without a credential, or while authentication is disabled, the requester is
     /// anonymous.
-    pub async fn identify(&self, credential: &Credential) -> Result<Requester, InvalidToken> {
+    pub async fn identify(self, credential: &Credential) -> Result<Requester, InvalidToken> {
         let (is_enabled, auth_revision) =
             self.with_auth(|auth| (auth.is_enabled(), auth.revision()));
         let token = match credential {
@@ -44,14 +54,14 @@ impl<R: Runtime> Replica<R> {
             // between, the token belongs to the old user. The request then carries an outdated auth revision and is
             // refused, so it does not get the new user's permissions.
             let auth_revision = self.with_auth(Auth::revision);
-            let applied = self.inner.state.applied_index();
-            match self.inner.tokens.owner(token, applied) {
+            let applied = self.replica.inner.state.applied_index();
+            match self.replica.inner.tokens.owner(token, applied) {
                 Owner::User(name) => return Ok(Requester::User { name, auth_revision }),
                 Owner::Requester(requester) => return Ok(requester),
                 Owner::Nobody => return Err(InvalidToken),
                 Owner::KnownAt(index) => {
-                    let applied = self.inner.state.applied(index).map(Ok);
-                    Box::pin(self.inner.leadership.bounded(applied))
+                    let applied = self.replica.inner.state.applied(index).map(Ok);
+                    Box::pin(self.replica.inner.leadership.bounded(applied))
                         .await
                         .map_err(|_| InvalidToken)?;
                 }
@@ -60,22 +70,25 @@ impl<R: Runtime> Replica<R> {
     }
 
     /// Checks the permission to renew a lease: write permission for all keys that are attached to the lease.
-    pub fn check_renewable(&self, by: &Requester, lease: i64) -> Result<(), AuthRejection> {
-        self.inner.state.with_machine(|machine| machine.check_lease_keys_writable(by, lease))
+    pub fn check_renewable(self, by: &Requester, lease: i64) -> Result<(), AuthRejection> {
+        self.replica
+            .inner
+            .state
+            .with_machine(|machine| machine.check_lease_keys_writable(by, lease))
     }
 
     /// Checks the permission to list leases: read permission for the keys of all leases.
-    pub fn check_listable(&self, by: &Requester) -> Result<(), AuthRejection> {
-        self.inner.state.with_machine(|machine| machine.check_leases_readable(by))
+    pub fn check_listable(self, by: &Requester) -> Result<(), AuthRejection> {
+        self.replica.inner.state.with_machine(|machine| machine.check_leases_readable(by))
     }
 
     /// Checks that the requester `by` may read all `keys`, and was authenticated at the current auth revision.
     pub fn check_readable<'k>(
-        &self,
+        self,
         by: &Requester,
         keys: impl IntoIterator<Item = &'k Bytes>,
     ) -> Result<(), Rejection> {
-        self.inner.state.with_machine(|machine| {
+        self.replica.inner.state.with_machine(|machine| {
             let mut keys = keys.into_iter();
             let one = Bytes::new();
             keys.try_for_each(|key| machine.auth().check_read(by, key, &one))
@@ -83,24 +96,7 @@ impl<R: Runtime> Replica<R> {
         })
     }
 
-    pub fn with_auth<T>(&self, look: impl FnOnce(&Auth) -> T) -> T {
-        self.inner.state.with_machine(|machine| look(machine.auth()))
-    }
-
-    /// Checks the permission before and after a read, because it may be revoked during the read.
-    // The future would store `read` twice if it took it by value.
-    pub(super) async fn checked<T, E: From<AuthRejection>>(
-        &self,
-        by: &Requester,
-        check: impl Fn(&Machine) -> Result<(), AuthRejection>,
-        read: Pin<&mut impl Future<Output = Result<T, E>>>,
-    ) -> Result<T, E> {
-        self.inner.state.with_machine(&check)?;
-        let answer = read.await?;
-        self.inner.state.with_machine(|machine| {
-            machine.auth().check_unchanged(by)?;
-            check(machine)
-        })?;
-        Ok(answer)
+    pub fn with_auth<T>(self, look: impl FnOnce(&Auth) -> T) -> T {
+        self.replica.inner.state.with_machine(|machine| look(machine.auth()))
     }
 }

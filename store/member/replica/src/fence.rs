@@ -38,7 +38,7 @@ pub enum Exclusion {
 }
 
 #[derive(Default)]
-pub(crate) struct Fencing {
+pub(crate) struct FenceState {
     /// Copies of `parts` for the path of every request.
     is_fenced: AtomicBool,
     is_excluded: AtomicBool,
@@ -54,28 +54,40 @@ struct Parts {
     log_floor: Option<LogId>,
 }
 
+/// What this member must stay away from while its data is in question.
+#[derive(Debug, Clone, Copy)]
+pub struct Fencing<'a, R: Runtime> {
+    replica: &'a Replica<R>,
+}
+
 impl<R: Runtime> Replica<R> {
-    fn fencing(&self) -> MutexGuard<'_, Parts> {
-        self.inner.fencing.parts.lock().unwrap_or_else(PoisonError::into_inner)
+    pub fn fencing(&self) -> Fencing<'_, R> {
+        Fencing { replica: self }
+    }
+}
+
+impl<'a, R: Runtime> Fencing<'a, R> {
+    fn parts(self) -> MutexGuard<'a, Parts> {
+        self.replica.inner.fencing.parts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub fn fence(&self) -> Option<Fence> {
-        self.is_fenced().then(|| self.fencing().fence.clone())?
+    pub fn fence(self) -> Option<Fence> {
+        self.is_fenced().then(|| self.parts().fence.clone())?
     }
 
-    pub fn is_fenced(&self) -> bool {
-        self.inner.fencing.is_fenced.load(SeqCst)
+    pub fn is_fenced(self) -> bool {
+        self.replica.inner.fencing.is_fenced.load(SeqCst)
     }
 
     /// A signal that is raised when the member is fenced.
-    pub fn fenced(&self) -> Stop {
-        self.fencing().signal.clone()
+    pub fn fenced(self) -> Stop {
+        self.parts().signal.clone()
     }
 
-    pub fn set_fence(&self, fence: Option<Fence>) {
-        let mut parts = self.fencing();
-        self.inner.fencing.is_fenced.store(fence.is_some(), SeqCst);
-        self.inner.peers.withhold_snapshots(fence.is_some());
+    pub fn set_fence(self, fence: Option<Fence>) {
+        let mut parts = self.parts();
+        self.replica.inner.fencing.is_fenced.store(fence.is_some(), SeqCst);
+        self.replica.inner.peers.withhold_snapshots(fence.is_some());
         match &fence {
             _ if fence == parts.fence => {}
             Some(Fence { reason, .. }) => {
@@ -91,20 +103,15 @@ impl<R: Runtime> Replica<R> {
         assert_eq!(parts.signal.is_stopped(), parts.fence.is_some(), "the signal shows the fence");
     }
 
-    pub fn set_excluded(&self, cause: Exclusion, is_excluded: bool) {
+    pub fn set_excluded(self, cause: Exclusion, is_excluded: bool) {
         self.change_part_in_raft(|parts| {
             parts.exclusions.retain(|it| *it != cause);
             parts.exclusions.extend(is_excluded.then_some(cause));
         });
     }
 
-    /// A quarantined member takes no part in Raft.
-    pub fn set_quarantined(&self, is_quarantined: bool) {
-        self.set_excluded(Exclusion::Quarantine, is_quarantined);
-    }
-
     /// Makes the member vote as if its log reached `floor`, and start no election.
-    pub fn set_log_floor(&self, floor: Option<LogId>) {
+    pub fn set_log_floor(self, floor: Option<LogId>) {
         self.change_part_in_raft(|parts| {
             let is_excluded = !parts.exclusions.is_empty();
             assert!(floor.is_none() || is_excluded, "a floor is set before the member may vote");
@@ -112,26 +119,30 @@ impl<R: Runtime> Replica<R> {
         });
     }
 
-    pub(crate) fn is_excluded(&self) -> bool {
-        self.inner.fencing.is_excluded.load(SeqCst)
+    pub fn is_excluded_for(self, cause: Exclusion) -> bool {
+        self.parts().exclusions.contains(&cause)
     }
 
-    pub(crate) fn log_floor(&self) -> Option<LogId> {
-        self.fencing().log_floor
+    pub(crate) fn is_excluded(self) -> bool {
+        self.replica.inner.fencing.is_excluded.load(SeqCst)
     }
 
-    fn change_part_in_raft(&self, change: impl FnOnce(&mut Parts)) {
-        let mut parts = self.fencing();
+    pub(crate) fn log_floor(self) -> Option<LogId> {
+        self.parts().log_floor
+    }
+
+    fn change_part_in_raft(self, change: impl FnOnce(&mut Parts)) {
+        let mut parts = self.parts();
         assert_eq!(
             self.is_excluded(),
             !parts.exclusions.is_empty(),
             "the flag shows the exclusions"
         );
         change(&mut parts);
-        self.inner.fencing.is_excluded.store(!parts.exclusions.is_empty(), SeqCst);
+        self.replica.inner.fencing.is_excluded.store(!parts.exclusions.is_empty(), SeqCst);
         let may_campaign = parts.exclusions.is_empty() && parts.log_floor.is_none();
-        self.inner.leadership.raft.runtime_config().elect(may_campaign);
+        self.replica.inner.leadership.raft.runtime_config().elect(may_campaign);
         // That setting stops only the election timer. A failover, for example, does not wait for it.
-        self.inner.peers.withhold_vote_requests(!may_campaign);
+        self.replica.inner.peers.withhold_vote_requests(!may_campaign);
     }
 }

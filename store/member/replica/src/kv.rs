@@ -1,6 +1,6 @@
 //! Reads and writes keys.
 
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::atomic::AtomicBool;
 
 use detcd_budget::{Account, Charge};
@@ -49,7 +49,7 @@ impl<R: Runtime> Replica<R> {
         by: Requester,
         command: Command,
     ) -> impl Future<Output = Result<(u64, Answer), Unavailable>> {
-        self.inner.proposals.propose(by, command, None)
+        self.inner.proposals.execute(by, command, None)
     }
 
     /// Like [`Self::propose_indexed`], but begins no attempt after `is_abandoned` was set.
@@ -59,7 +59,7 @@ impl<R: Runtime> Replica<R> {
         by: Requester,
         command: Command,
     ) -> impl Future<Output = Result<(u64, Answer), Unavailable>> {
-        self.inner.proposals.propose(by, command, Some(is_abandoned))
+        self.inner.proposals.execute(by, command, Some(is_abandoned))
     }
 
     /// Waits until the compaction to `revision` has removed the old rows. This member must already have applied
@@ -119,5 +119,22 @@ impl<R: Runtime> Replica<R> {
                 return Ok(answer);
             }
         }
+    }
+
+    /// Checks the permission before and after a read, because it may be revoked during the read.
+    // The future would store `read` twice if it took it by value.
+    async fn checked<T, E: From<AuthRejection>>(
+        &self,
+        by: &Requester,
+        check: impl Fn(&Machine) -> Result<(), AuthRejection>,
+        read: Pin<&mut impl Future<Output = Result<T, E>>>,
+    ) -> Result<T, E> {
+        self.inner.state.with_machine(&check)?;
+        let answer = read.await?;
+        self.inner.state.with_machine(|machine| {
+            machine.auth().check_unchanged(by)?;
+            check(machine)
+        })?;
+        Ok(answer)
     }
 }

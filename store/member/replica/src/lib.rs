@@ -3,11 +3,15 @@
 //! [`Replica`] is the entry point. It hands each request to the part that owns it: `proposals`, `reads`, or the
 //! `forwarder` for other leader-only requests. `leader_tracker` tells these parts where the leader is. The gRPC
 //! messages and error texts for clients belong to `detcd-server`.
+//!
+//! The replica itself reads and writes keys. Its parts do the rest: [`Authorization`], [`Cluster`], [`Fencing`],
+//! [`Leadership`], [`Leases`], [`Maintenance`], [`Quota`] and [`Versions`].
 
 mod applied_membership;
 mod authorization;
 pub mod compactor;
 pub mod corruption;
+mod deprecated;
 pub mod evidence;
 mod failover;
 mod fence;
@@ -16,13 +20,13 @@ mod forwarder;
 mod kv;
 mod leader_tracker;
 mod leaderless;
+mod leadership;
 mod lease;
 mod lineage;
 mod maintenance;
 mod member_progress;
 mod membership;
 mod meter;
-mod move_leader;
 pub mod peer;
 mod probes;
 mod proposals;
@@ -35,7 +39,7 @@ mod watch;
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use detcd_auth::{LocalTokens, Tokens};
@@ -46,7 +50,7 @@ use detcd_membership::reconfigure::Reconfigurer;
 use detcd_raft::leader_ops::LeaderOps;
 use detcd_raft::observer::Observer;
 use detcd_raft::peers::Peers;
-use detcd_raft::{LeaderContact, PeerMeters, Raft};
+use detcd_raft::{LeaderContact, Raft};
 use detcd_runtime::Runtime;
 use detcd_runtime::tasks::Tasks;
 use detcd_state::State;
@@ -56,7 +60,7 @@ use tokio::sync::Semaphore;
 use self::applied_membership::AppliedMembership;
 use self::evidence::Evidence;
 use self::failover::Failover;
-use self::fence::Fencing;
+use self::fence::FenceState;
 use self::forwarder::Forwarder;
 use self::leader_tracker::LeaderTracker;
 use self::leaderless::Leaderless;
@@ -69,13 +73,17 @@ pub use detcd_data_dir::snapshot_file::{Piece, SnapshotFile};
 pub use detcd_raft::Unavailable;
 pub use detcd_state::{Answer, RangeAnswer};
 
-pub use self::authorization::InvalidToken;
-pub use self::fence::{Exclusion, Fence};
+pub use self::authorization::{Authorization, InvalidToken};
+pub use self::fence::{Exclusion, Fence, Fencing};
 pub use self::kv::RangeError;
+pub use self::leadership::{Leadership, MoveError};
+pub use self::lease::Leases;
+pub use self::maintenance::Maintenance;
 pub use self::member_progress::{MemberProgress, cluster_progress};
-pub use self::membership::{Member, MembershipError};
-pub use self::move_leader::MoveError;
+pub use self::membership::{Cluster, Member, MembershipError};
+pub use self::quota::Quota;
 pub use self::settings::Settings;
+pub use self::versions::Versions;
 
 /// A handle to this member for the client API. All clones refer to the same member.
 pub struct Replica<R: Runtime> {
@@ -100,7 +108,7 @@ struct Inner<R: Runtime> {
     /// Limits how many snapshot files are sent at the same time.
     snapshots: Arc<Semaphore>,
     budget: Budget,
-    fencing: Fencing,
+    fencing: FenceState,
 }
 
 impl<R: Runtime> Clone for Replica<R> {
@@ -172,7 +180,7 @@ impl<R: Runtime> Replica<R> {
         let forwarder = Arc::new(Forwarder::new(leadership.clone(), peers.clone()));
         let inner = Inner {
             budget,
-            fencing: Fencing::default(),
+            fencing: FenceState::default(),
             proposals: Proposals {
                 leadership: leadership.clone(),
                 local: local.clone(),
@@ -210,11 +218,6 @@ impl<R: Runtime> Replica<R> {
         &self.inner.reads.evidence
     }
 
-    /// Whether this leader has recently heard from a quorum, inside or outside of Raft.
-    pub fn reaches_quorum(&self) -> bool {
-        self.present_leader().is_some() || self.inner.prober.reaches_quorum()
-    }
-
     pub fn budget(&self) -> &Budget {
         &self.inner.budget
     }
@@ -237,11 +240,11 @@ impl<R: Runtime> Replica<R> {
     /// Starts the tasks that watch the quota and the leader's timers.
     pub fn spawn_monitors(&self, tasks: &Tasks<R>) {
         let replica = self.clone();
-        tasks.until_stop(async move { replica.clear_no_space_alarm().await });
+        tasks.until_stop(async move { replica.quota().clear_no_space_alarm().await });
         let replica = self.clone();
-        tasks.until_stop(async move { replica.remember_client_alarm().await });
+        tasks.until_stop(async move { replica.quota().remember_client_alarm().await });
         let replica = self.clone();
-        tasks.until_stop(async move { replica.watch_growth().await });
+        tasks.until_stop(async move { replica.quota().watch_growth().await });
         let replica = self.clone();
         tasks.until_stop(async move { meter::count_late_heartbeats(&replica).await });
     }
@@ -270,25 +273,12 @@ impl<R: Runtime> Replica<R> {
         &self.inner.peers
     }
 
-    pub fn peer_meters(&self) -> &PeerMeters {
-        self.inner.peers.meters()
-    }
-
-    pub fn is_connected(&self, id: u64) -> bool {
-        self.inner.peers.is_connected(id)
-    }
-
     pub fn heartbeat(&self) -> Duration {
         self.inner.leadership.heartbeat()
     }
 
     pub fn member_id(&self) -> u64 {
         self.inner.leadership.member_id
-    }
-
-    /// Measures the time since the leader's last message.
-    pub fn leader_contact(&self) -> &LeaderContact<R> {
-        &self.inner.leadership.contact
     }
 
     pub fn state(&self) -> &Arc<State<R>> {
@@ -306,40 +296,8 @@ impl<R: Runtime> Replica<R> {
         }
     }
 
-    /// The leader that this member follows, or this member's own id if it is the leader. The leader may be unreachable;
-    /// see [`present_leader`](Self::present_leader).
-    pub fn leader(&self) -> Option<u64> {
-        self.inner.leadership.leader()
-    }
-
-    /// The leader. `None` if the leader has been silent for two election timeouts, or if this member is the leader and
-    /// has not heard from a quorum for that long.
-    pub fn present_leader(&self) -> Option<u64> {
-        self.inner.leadership.present_leader()
-    }
-
-    /// Whether the member is leader, or has heard from a leader within an election timeout.
-    pub fn has_contact(&self) -> bool {
-        let leadership = &self.inner.leadership;
-        leadership.is_leader() || leadership.contact.silence() < self.config().election_timeout()
-    }
-
-    /// Returns when there has been no leader for three election timeouts.
-    pub async fn wait_until_leaderless(&self) {
-        self.inner.leaderless.wait().await;
-    }
-
-    /// The number of leaders that this member has seen since its start.
-    pub fn leader_changes(&self) -> u64 {
-        self.inner.leadership.changes.load(Ordering::Relaxed)
-    }
-
-    pub fn count_leader_change(&self) {
-        self.inner.leadership.changes.fetch_add(1, Ordering::Relaxed);
-    }
-
     pub fn status(&self) -> MemberStatus {
-        let leader = self.present_leader();
+        let leader = self.leadership().present_leader();
         let metrics = self.inner.leadership.raft.metrics();
         let metrics = metrics.borrow_watched();
         let (db_size, db_size_in_use) = self.inner.state.storage().size_like_etcd();
@@ -349,7 +307,7 @@ impl<R: Runtime> Replica<R> {
             raft_index: metrics.local_committed.map_or(applied, |id| id.index).max(applied),
             raft_applied_index: applied,
             raft_term: metrics.current_term,
-            is_learner: self.is_learner(),
+            is_learner: self.cluster().is_learner(),
             db_size: i64::try_from(db_size).unwrap_or(i64::MAX),
             db_size_in_use: i64::try_from(db_size_in_use).unwrap_or(i64::MAX),
             db_size_quota: self.config().quota(),

@@ -73,7 +73,8 @@ async fn propose_lineage<R: Runtime>(replica: &Replica<R>, random: u64) -> Resul
 /// Other members may know from which snapshot the cluster was restored, although this member does not: an earlier
 /// release of `detcdutl` may have restored it. They would refuse a lineage without that source.
 async fn source_of_peers<R: Runtime>(replica: &Replica<R>) -> Option<Lineage> {
-    let others = replica.members().into_iter().filter(|member| member.id != replica.member_id());
+    let others =
+        replica.cluster().members().into_iter().filter(|member| member.id != replica.member_id());
     let asking = others.map(|member| async move {
         let reply = R::timeout(2 * replica.heartbeat(), replica.inner.prober.ask(member.id)).await;
         Some(Caller::read(reply.ok()??.ok()?.metadata()).lineage)

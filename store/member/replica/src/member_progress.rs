@@ -34,7 +34,7 @@ pub(crate) fn own_progress<R: Runtime>(replica: &Replica<R>) -> peer::ProgressRe
 /// leader.
 pub async fn cluster_progress<R: Runtime>(replica: &Replica<R>) -> Vec<MemberProgress> {
     let limit = replica.config().election_timeout();
-    let asking = replica.members().into_iter().map(|member| async move {
+    let asking = replica.cluster().members().into_iter().map(|member| async move {
         let answer = R::timeout(limit, progress_of(replica, member.id)).await;
         let (round_trip, reply) = answer.ok().flatten().unzip();
         MemberProgress { member, round_trip, reply: reply.flatten() }

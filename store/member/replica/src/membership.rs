@@ -33,11 +33,23 @@ pub enum MembershipError {
     Unavailable(#[from] Unavailable),
 }
 
+/// The members of the cluster.
+#[derive(Debug, Clone, Copy)]
+pub struct Cluster<'a, R: Runtime> {
+    replica: &'a Replica<R>,
+}
+
 impl<R: Runtime> Replica<R> {
+    pub fn cluster(&self) -> Cluster<'_, R> {
+        Cluster { replica: self }
+    }
+}
+
+impl<R: Runtime> Cluster<'_, R> {
     /// The members in this member's applied state, sorted by id.
-    pub fn members(&self) -> Vec<Member> {
-        self.inner.state.with_last_applied(|machine, last_applied| {
-            let stored = self.inner.membership.decoded(&last_applied.membership);
+    pub fn members(self) -> Vec<Member> {
+        self.replica.inner.state.with_last_applied(|machine, last_applied| {
+            let stored = self.replica.inner.membership.decoded(&last_applied.membership);
             let member = |(id, node): (&u64, &detcd_raft::MemberNode)| {
                 let attributes = machine.members().get(id).cloned().unwrap_or_default();
                 Member {
@@ -52,10 +64,10 @@ impl<R: Runtime> Replica<R> {
         })
     }
 
-    pub fn is_learner(&self) -> bool {
-        let id = self.member_id();
-        let stored = self.inner.state.with_last_applied(|_, last_applied| {
-            self.inner.membership.decoded(&last_applied.membership)
+    pub fn is_learner(self) -> bool {
+        let id = self.replica.member_id();
+        let stored = self.replica.inner.state.with_last_applied(|_, last_applied| {
+            self.replica.inner.membership.decoded(&last_applied.membership)
         });
         let node = stored.membership().get_node(&id);
         node.is_some_and(|node| !node.awaits_vote) && !is_voter(&stored, id)
@@ -66,9 +78,9 @@ impl<R: Runtime> Replica<R> {
     /// No client request may be acknowledged until this is true. A published name is the evidence that a member of the
     /// initial cluster has run before. Without it, a member that lost its disk would look new and could rejoin with an
     /// empty log, which could lose acknowledged writes.
-    pub fn is_founded(&self) -> bool {
-        self.inner.state.with_last_applied(|machine, last_applied| {
-            let stored = self.inner.membership.decoded(&last_applied.membership);
+    pub fn is_founded(self) -> bool {
+        self.replica.inner.state.with_last_applied(|machine, last_applied| {
+            let stored = self.replica.inner.membership.decoded(&last_applied.membership);
             let is_named =
                 |id: &&u64| machine.members().get(*id).is_some_and(|told| !told.name.is_empty());
             let sets = stored.membership().get_joint_config();
@@ -80,10 +92,10 @@ impl<R: Runtime> Replica<R> {
     /// Changes the membership through the leader and returns the members after the change.
     ///
     /// After any error except a refusal, the outcome is unknown.
-    pub async fn reconfigure(&self, change: Change) -> Result<Vec<Member>, MembershipError> {
+    pub async fn reconfigure(self, change: Change) -> Result<Vec<Member>, MembershipError> {
         let is_promotion = matches!(change, Change::Promote(_));
         let changed = self.reconfigure_in_time(&change).await;
-        let meter = self.meter();
+        let meter = self.replica.meter();
         match &changed {
             Ok(_) if is_promotion => meter.promotions.inc(),
             Err(error) if is_promotion => {
@@ -94,28 +106,35 @@ impl<R: Runtime> Replica<R> {
         changed
     }
 
-    async fn reconfigure_in_time(&self, change: &Change) -> Result<Vec<Member>, MembershipError> {
-        let limit = self.config().request_timeout();
+    async fn reconfigure_in_time(self, change: &Change) -> Result<Vec<Member>, MembershipError> {
+        let limit = self.replica.config().request_timeout();
         let index = R::timeout(limit, self.reconfigure_until_done(change)).await;
-        let index =
-            index.unwrap_or_else(|_elapsed| Err(self.inner.leadership.timeout_error().into()))?;
-        self.inner.leadership.bounded(self.inner.state.applied(index).map(Ok)).await?;
+        let index = index
+            .unwrap_or_else(|_elapsed| Err(self.replica.inner.leadership.timeout_error().into()))?;
+        self.replica
+            .inner
+            .leadership
+            .bounded(self.replica.inner.state.applied(index).map(Ok))
+            .await?;
         Ok(self.members())
     }
 
-    async fn reconfigure_until_done(&self, change: &Change) -> Result<u64, MembershipError> {
+    async fn reconfigure_until_done(self, change: &Change) -> Result<u64, MembershipError> {
         let is_new = !self.shows(change);
-        let changing = self.inner.leadership.ask_leader(Idempotent::No, |leader| async move {
-            let changed = match leader {
-                Leader::This => self.inner.reconfigurer.change(change.clone()).await,
-                Leader::Other(leader) => self.inner.forwarder.forward_change(leader, change).await,
-            };
-            match changed {
-                Ok(index) => Ok(Ok(index)),
-                Err(ChangeError::Refused(refusal)) => Ok(Err(refusal)),
-                Err(ChangeError::Local(error)) => Err(error),
-            }
-        });
+        let changing =
+            self.replica.inner.leadership.ask_leader(Idempotent::No, |leader| async move {
+                let changed = match leader {
+                    Leader::This => self.replica.inner.reconfigurer.change(change.clone()).await,
+                    Leader::Other(leader) => {
+                        self.replica.inner.forwarder.forward_change(leader, change).await
+                    }
+                };
+                match changed {
+                    Ok(index) => Ok(Ok(index)),
+                    Err(ChangeError::Refused(refusal)) => Ok(Err(refusal)),
+                    Err(ChangeError::Local(error)) => Err(error),
+                }
+            });
         match changing.await {
             Err(Unavailable::LeaderChanged) if is_new => Ok(self.under_next_leader(change).await?),
             changed => Ok(changed??),
@@ -123,19 +142,19 @@ impl<R: Runtime> Replica<R> {
     }
 
     /// Returns the applied index if the next leader completes the change.
-    async fn under_next_leader(&self, change: &Change) -> Result<u64, Unavailable> {
-        self.read_barrier().await.map_err(|_| Unavailable::LeaderChanged)?;
+    async fn under_next_leader(self, change: &Change) -> Result<u64, Unavailable> {
+        self.replica.read_barrier().await.map_err(|_| Unavailable::LeaderChanged)?;
         // Leaving joint consensus takes another entry.
-        let completed = R::timeout(self.config().election_timeout(), async {
+        let completed = R::timeout(self.replica.config().election_timeout(), async {
             while !self.shows(change) {
-                R::sleep(self.heartbeat()).await;
+                R::sleep(self.replica.heartbeat()).await;
             }
         });
         completed.await.map_err(|_| Unavailable::LeaderChanged)?;
-        Ok(self.inner.state.applied_index())
+        Ok(self.replica.inner.state.applied_index())
     }
 
-    fn shows(&self, change: &Change) -> bool {
+    fn shows(self, change: &Change) -> bool {
         let member = |id: &u64| self.members().into_iter().find(|it| it.id == *id);
         match change {
             Change::Add { id, is_learner, .. } => {
@@ -150,14 +169,16 @@ impl<R: Runtime> Replica<R> {
     }
 
     /// Describes the cluster to a peer or to a joining member.
-    pub async fn describe(&self, request: peer::DescribeRequest) -> peer::DescribeReply {
-        let patience = self.config().election_timeout();
+    pub async fn describe(self, request: peer::DescribeRequest) -> peer::DescribeReply {
+        let patience = self.replica.config().election_timeout();
         let confirmed = request.linearizable
-            && self.leader() == Some(self.member_id())
-            && R::timeout(patience, self.read_barrier()).await.is_ok_and(|read| read.is_ok());
-        let has_known_leader = self.inner.lessor.local().has_known_leader();
+            && self.replica.leadership().leader() == Some(self.replica.member_id())
+            && R::timeout(patience, self.replica.read_barrier())
+                .await
+                .is_ok_and(|read| read.is_ok());
+        let has_known_leader = self.replica.inner.lessor.local().has_known_leader();
         let (established, term, replication) = {
-            let metrics = self.inner.leadership.raft.metrics();
+            let metrics = self.replica.inner.leadership.raft.metrics();
             let metrics = metrics.borrow_watched();
             // The cluster is established if this member has known an elected leader, or has entries beyond the initial
             // membership. A slow member may have no entries yet, and may have voted again since.
@@ -168,9 +189,9 @@ impl<R: Runtime> Replica<R> {
             (established, metrics.vote.leader_id.term, replication)
         };
         let (stored, sender_removed) =
-            self.inner.state.with_last_applied(|machine, last_applied| {
+            self.replica.inner.state.with_last_applied(|machine, last_applied| {
                 let removed = machine.removed_members().contains(&request.sender);
-                (self.inner.membership.decoded(&last_applied.membership), removed)
+                (self.replica.inner.membership.decoded(&last_applied.membership), removed)
             });
         let describe = |member: Member| peer::MemberDescription {
             votes: is_voter(&stored, member.id)
@@ -182,10 +203,10 @@ impl<R: Runtime> Replica<R> {
             client_urls: member.client_urls,
             is_learner: member.is_learner,
         };
-        let base = self.inner.state.storage().snapshot_base();
+        let base = self.replica.inner.state.storage().snapshot_base();
         peer::DescribeReply {
-            cluster_id: self.inner.peers.cluster_id(),
-            member_id: self.member_id(),
+            cluster_id: self.replica.inner.peers.cluster_id(),
+            member_id: self.replica.member_id(),
             established,
             confirmed,
             members: self.members().into_iter().map(describe).collect(),
@@ -197,27 +218,27 @@ impl<R: Runtime> Replica<R> {
         }
     }
 
-    fn attributes(&self) -> MemberAttributes {
+    fn attributes(self) -> MemberAttributes {
         MemberAttributes {
-            id: self.member_id(),
-            name: self.config().name.clone(),
-            client_urls: self.config().advertise_client_urls.clone(),
+            id: self.replica.member_id(),
+            name: self.replica.config().name.clone(),
+            client_urls: self.replica.config().advertise_client_urls.clone(),
         }
     }
 
     /// Whether this member's name and client URLs are published, according to this member's applied state.
-    pub fn is_published(&self) -> bool {
+    pub fn is_published(self) -> bool {
         let attributes = self.attributes();
-        let state = &self.inner.state;
+        let state = &self.replica.inner.state;
         state.with_machine(|machine| machine.members().get(&attributes.id) == Some(&attributes))
     }
 
     /// Publishes this member's name and client URLs, unless they are already published.
-    pub async fn publish(&self) -> Result<(), Unavailable> {
+    pub async fn publish(self) -> Result<(), Unavailable> {
         if self.is_published() {
             return Ok(());
         }
         let command = Command::SetMember(self.attributes());
-        self.propose(Requester::Member, command).await.map(|_| ())
+        self.replica.propose(Requester::Member, command).await.map(|_| ())
     }
 }

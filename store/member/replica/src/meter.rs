@@ -107,8 +107,8 @@ impl<R: Runtime> Drop for AwaitedIndex<'_, R> {
 pub(crate) async fn count_late_heartbeats<R: Runtime>(replica: &Replica<R>) {
     let interval = Duration::from_millis(replica.config().heartbeat_interval_ms);
     loop {
-        let followers = replica.members().len().saturating_sub(1) as u64;
-        if followers == 0 || replica.present_leader() != Some(replica.member_id()) {
+        let followers = replica.cluster().members().len().saturating_sub(1) as u64;
+        if followers == 0 || replica.leadership().present_leader() != Some(replica.member_id()) {
             R::sleep(replica.config().election_timeout()).await;
             continue;
         }

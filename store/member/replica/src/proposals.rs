@@ -31,7 +31,7 @@ pub(crate) struct Proposals<R: Runtime> {
 
 impl<R: Runtime> Proposals<R> {
     /// Waits until this member has applied the command. Returns its log index and its result.
-    pub(crate) async fn propose(
+    pub(crate) async fn execute(
         &self,
         by: Requester,
         command: Command,
@@ -41,7 +41,7 @@ impl<R: Runtime> Proposals<R> {
         let timed = self.state.meter().time_proposal::<R>(&command);
         let is_sent = AtomicBool::new(false);
         // `timeout` would copy an unpinned future several times.
-        let proposing = pin!(self.propose_until_done(&by, &command, is_abandoned, &is_sent));
+        let proposing = pin!(self.send_to_leader(&by, &command, is_abandoned, &is_sent));
         let limit = self.leadership.config().request_timeout();
         let proposed = R::timeout(limit, proposing).await.map_err(|_elapsed| {
             if is_sent.load(Relaxed) { Unavailable::Timeout } else { Unavailable::NoLeader }
@@ -53,7 +53,7 @@ impl<R: Runtime> Proposals<R> {
         Ok(proposed)
     }
 
-    async fn propose_until_done(
+    async fn send_to_leader(
         &self,
         by: &Requester,
         command: &Command,

@@ -42,17 +42,29 @@ impl KeyMemory {
     }
 }
 
+/// The limit on the size of the database.
+#[derive(Debug, Clone, Copy)]
+pub struct Quota<'a, R: Runtime> {
+    replica: &'a Replica<R>,
+}
+
 impl<R: Runtime> Replica<R> {
+    pub fn quota(&self) -> Quota<'_, R> {
+        Quota { replica: self }
+    }
+}
+
+impl<R: Runtime> Quota<'_, R> {
     /// The unused part of this member's quota.
-    pub fn free_bytes(&self) -> u64 {
-        let quota = u64::try_from(self.config().quota()).unwrap_or(u64::MAX);
-        quota.saturating_sub(self.inner.state.storage().used_bytes())
+    pub fn free_bytes(self) -> u64 {
+        let quota = u64::try_from(self.replica.config().quota()).unwrap_or(u64::MAX);
+        quota.saturating_sub(self.replica.inner.state.storage().used_bytes())
     }
 
     /// Whether the database has room for `bytes` more bytes. If not, this raises an alarm before it returns.
     ///
     /// The check uses the size of the stored data, not the size of the files, which differs between members.
-    pub async fn has_room(&self, bytes: u64) -> bool {
+    pub async fn has_room(self, bytes: u64) -> bool {
         if bytes == 0 || bytes < self.free_bytes() {
             return true;
         }
@@ -60,35 +72,40 @@ impl<R: Runtime> Replica<R> {
         false
     }
 
-    async fn raise_no_space_alarm(&self) {
+    async fn raise_no_space_alarm(self) {
         let activate = Command::Alarm(AlarmCommand::Activate(self.no_space_alarm()));
-        let told = Box::pin(self.propose(Requester::Member, activate)).await;
+        let told = Box::pin(self.replica.propose(Requester::Member, activate)).await;
         if let Err(error @ (Unavailable::TooManyRequests | Unavailable::Stopped)) = told {
             tracing::warn!(%error, "failed to raise the NOSPACE alarm");
         }
     }
 
     /// Also takes the memory that the largest lease will need out of the clients' budget.
-    fn measure_keys(&self) -> KeyMemory {
+    fn measure_keys(self) -> KeyMemory {
         let measure = |it: &Machine| (it.memory_bytes(), it.leases().revocation_bytes());
-        let (index_bytes, revocation_bytes) = self.inner.state.with_machine(measure);
-        self.budget().set_aside(revocation_bytes);
+        let (index_bytes, revocation_bytes) = self.replica.inner.state.with_machine(measure);
+        self.replica.budget().set_aside(revocation_bytes);
         KeyMemory { index_bytes: index_bytes as u64, revocation_bytes: revocation_bytes as u64 }
     }
 
     /// Raises the alarm when the applied writes have filled this member's quota or memory. Runs until the member stops.
-    pub(crate) async fn watch_growth(&self) {
-        let state = &self.inner.state;
+    pub(crate) async fn watch_growth(self) {
+        let state = &self.replica.inner.state;
         loop {
             state.space().grown().await;
             let limit = R::memory_limit();
             let is_due = || {
                 let keys = self.measure_keys();
                 (self.free_bytes() == 0 || keys.leaves_less_than::<R>(keys.reserve(), limit))
-                    && self.alarms().iter().all(|it| it.kind != AlarmKind::NoSpace)
+                    && self
+                        .replica
+                        .maintenance()
+                        .alarms()
+                        .iter()
+                        .all(|it| it.kind != AlarmKind::NoSpace)
             };
             // A member that lags must not raise the alarm for space that the others have freed.
-            if is_due() && self.read_barrier().await.is_ok() {
+            if is_due() && self.replica.read_barrier().await.is_ok() {
                 let compacted = state.with_machine(|machine| machine.compact_revision());
                 if state.compacted(compacted).await.is_ok() && is_due() {
                     if self.free_bytes() > 0 {
@@ -110,22 +127,23 @@ impl<R: Runtime> Replica<R> {
     }
 
     /// Clears this member's NOSPACE alarm when enough space is free again. Runs until the member stops.
-    pub(crate) async fn clear_no_space_alarm(&self) {
+    pub(crate) async fn clear_no_space_alarm(self) {
         let alarm = self.no_space_alarm();
         loop {
             R::sleep(CHECK_INTERVAL).await;
-            let quota = u64::try_from(self.config().quota()).unwrap_or(u64::MAX);
-            let (used, keys) = (self.inner.state.storage().used_bytes(), self.measure_keys());
-            let may_clear = self.config().auto_disarm_no_space && used <= quota / 10 * 9;
+            let quota = u64::try_from(self.replica.config().quota()).unwrap_or(u64::MAX);
+            let (used, keys) =
+                (self.replica.inner.state.storage().used_bytes(), self.measure_keys());
+            let may_clear = self.replica.config().auto_disarm_no_space && used <= quota / 10 * 9;
             if !may_clear
-                || !self.alarms().contains(&alarm)
-                || self.inner.state.space().is_frozen(alarm.member)
+                || !self.replica.maintenance().alarms().contains(&alarm)
+                || self.replica.inner.state.space().is_frozen(alarm.member)
                 || keys.leaves_less_than::<R>(keys.reserve() / 2 * 3, R::memory_limit())
             {
                 continue;
             }
             let deactivate = Command::Alarm(AlarmCommand::Deactivate(alarm));
-            match self.propose(Requester::Member, deactivate).await {
+            match self.replica.propose(Requester::Member, deactivate).await {
                 Ok(_) => tracing::info!(used, quota, "cleared the NOSPACE alarm"),
                 Err(error) => tracing::debug!(%error, "failed to clear the NOSPACE alarm"),
             }
@@ -133,12 +151,12 @@ impl<R: Runtime> Replica<R> {
     }
 
     /// Remembers across restarts whether a client has raised this member's NOSPACE alarm. Runs until the member stops.
-    pub(crate) async fn remember_client_alarm(&self) {
+    pub(crate) async fn remember_client_alarm(self) {
         let (space, evidence, member) =
-            (self.inner.state.space(), self.evidence(), self.member_id());
+            (self.replica.inner.state.space(), self.replica.evidence(), self.replica.member_id());
         let mut is_stored = evidence.findings().has_client_alarm;
         // If the alarm is not applied yet, the log repeats its command.
-        if is_stored && self.alarms().contains(&self.no_space_alarm()) {
+        if is_stored && self.replica.maintenance().alarms().contains(&self.no_space_alarm()) {
             space.freeze(member);
         }
         loop {
@@ -154,7 +172,7 @@ impl<R: Runtime> Replica<R> {
         }
     }
 
-    fn no_space_alarm(&self) -> Alarm {
-        Alarm { kind: AlarmKind::NoSpace, member: self.member_id() }
+    fn no_space_alarm(self) -> Alarm {
+        Alarm { kind: AlarmKind::NoSpace, member: self.replica.member_id() }
     }
 }

@@ -28,12 +28,12 @@ impl<R: Runtime> watch::Member for Replica<R> {
     }
 
     fn has_leader(&self) -> bool {
-        self.present_leader().is_some()
+        self.leadership().present_leader().is_some()
     }
 
     fn leader_lost(&self) -> BoxFuture<'static, ()> {
         let replica = self.clone();
-        Box::pin(async move { replica.wait_until_leaderless().await })
+        Box::pin(async move { replica.leadership().wait_until_leaderless().await })
     }
 
     fn permits(
@@ -45,9 +45,10 @@ impl<R: Runtime> watch::Member for Replica<R> {
         let replica = self.clone();
         let credential = Credential::of(metadata);
         Box::pin(async move {
-            let by = replica.identify(&credential).await;
+            let by = replica.auth().identify(&credential).await;
             let by = by.map_err(|_| Error::InvalidAuthToken)?;
             replica
+                .auth()
                 .with_auth(|auth| auth.check_read(&by, &key, &range_end))
                 .map_err(detcd_convert::auth_rejection)
         })
@@ -60,7 +61,7 @@ impl<R: Runtime> watch::Member for Replica<R> {
             match credential {
                 // A certificate names its user even before authentication is enabled.
                 Credential::Certificate(user) => Some(user),
-                credential => match replica.identify(&credential).await {
+                credential => match replica.auth().identify(&credential).await {
                     Ok(Requester::User { name, .. }) => Some(name),
                     _ => None,
                 },

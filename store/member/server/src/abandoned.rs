@@ -30,7 +30,7 @@ impl Abandoned {
     }
 
     /// Proposes `command`, and adopts the proposal if the returned future is dropped.
-    pub(super) async fn propose<R: Runtime>(
+    pub(super) async fn run_to_end<R: Runtime>(
         &self,
         replica: Replica<R>,
         admitted: Admitted,

@@ -12,7 +12,7 @@ use openraft_rt::Instant;
 use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Status};
 
-use super::client_limits::{ClientLimits, Growth};
+use super::client_limits::{ClientLimits, Entries, Growth};
 use super::{demand, error_mapping, identity};
 
 /// A smaller deletion is never refused, so that an operator can always free memory.
@@ -60,8 +60,8 @@ pub(super) struct Admission<R: Runtime> {
 pub(super) type Admitted = (Turn, Vec<Growth>, Charge);
 
 impl<R: Runtime> Admission<R> {
-    pub(super) fn new(replica: Replica<R>) -> Self {
-        Self { replica, limits: Arc::new(ClientLimits::new()) }
+    pub(super) fn new(replica: Replica<R>, limits: Arc<Entries>) -> Self {
+        Self { replica, limits: Arc::new(ClientLimits::new(limits)) }
     }
 
     /// Checks the operator's limits. `request` is called only if there are any.

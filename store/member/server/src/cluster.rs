@@ -47,7 +47,10 @@ impl<R: Runtime> Cluster for ClusterService<R> {
             self.replica.read_barrier().await.map_err(error_mapping::unavailable)?;
         }
         let header = header::without_revision(&self.replica);
-        Ok(Response::new(MemberListResponse { header, members: members(self.replica.members()) }))
+        Ok(Response::new(MemberListResponse {
+            header,
+            members: members(self.replica.cluster().members()),
+        }))
     }
 
     /// Adds a member. As in etcd, its id is derived from the wall clock. Clocks differ between members, so this member
@@ -95,7 +98,7 @@ impl<R: Runtime> Cluster for ClusterService<R> {
 
 impl<R: Runtime> ClusterService<R> {
     async fn change(&self, change: Change) -> Result<Vec<Member>, Status> {
-        let changed = self.replica.reconfigure(change).await;
+        let changed = self.replica.cluster().reconfigure(change).await;
         Ok(members(changed.map_err(error_mapping::membership)?))
     }
 }

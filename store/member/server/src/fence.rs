@@ -28,7 +28,7 @@ const LASTING: [&str; 6] = [
 
 /// The reason in the member's status and in its refusals; `None` unless the member is fenced.
 pub(super) fn reason<R: Runtime>(replica: &Replica<R>) -> Option<String> {
-    replica.fence().map(|fence| format!("{FENCED}: {}", fence.reason))
+    replica.fencing().fence().map(|fence| format!("{FENCED}: {}", fence.reason))
 }
 
 const FENCED: &str = "the member is fenced";
@@ -39,7 +39,8 @@ fn refusal() -> Status {
 }
 
 pub(super) fn refuse<R: Runtime>(replica: &Replica<R>, path: &str) -> Option<Response<Body>> {
-    let is_refused = replica.is_fenced() && !FOR_OPERATORS.iter().any(|it| path.starts_with(it));
+    let is_refused =
+        replica.fencing().is_fenced() && !FOR_OPERATORS.iter().any(|it| path.starts_with(it));
     is_refused.then(|| refusal().into_http())
 }
 
@@ -52,7 +53,7 @@ pub(super) async fn until_fenced<R: Runtime>(
     replica: &Replica<R>,
     answering: impl Future<Output = Response<Body>> + Unpin,
 ) -> Response<Body> {
-    let signal = replica.fenced();
+    let signal = replica.fencing().fenced();
     match select(async move { signal.stopped().await }.boxed(), answering).await {
         Either::Left(_) => refusal().into_http(),
         Either::Right((response, _)) if http_body::Body::is_end_stream(response.body()) => response,

@@ -34,8 +34,8 @@ pub(super) async fn guard<R: Runtime>(
     if let Some(refusal) = fence::refuse(replica, path) {
         return refusal;
     }
-    let has_leader = || replica.present_leader().is_some();
-    let admitted = match admit(path, headers, || replica.is_learner(), has_leader) {
+    let has_leader = || replica.leadership().present_leader().is_some();
+    let admitted = match admit(path, headers, || replica.cluster().is_learner(), has_leader) {
         Ok(()) => identity::admit(replica, path, headers).await,
         refused => refused,
     };

@@ -41,14 +41,14 @@ impl Check {
         match self {
             Self::DataCorruption => {
                 let is_corrupt = |alarm: &Alarm| alarm.kind == AlarmKind::Corrupt;
-                if replica.alarms().iter().any(is_corrupt) {
+                if replica.maintenance().alarms().iter().any(is_corrupt) {
                     return Err("alarm activated: CORRUPT".to_owned());
                 }
                 Ok(())
             }
             Self::SerializableRead => read(replica, true).await.map_err(|error| error.to_string()),
             Self::LinearizableRead => read(replica, false).await.map_err(|error| error.to_string()),
-            Self::NonLearner if replica.is_learner() => Err("not a voter yet".to_owned()),
+            Self::NonLearner if replica.cluster().is_learner() => Err("not a voter yet".to_owned()),
             Self::NonLearner => Ok(()),
         }
     }

@@ -1,5 +1,7 @@
 //! The plain HTTP endpoints: health checks, metrics, version and debug variables.
 
+use std::sync::Arc;
+
 use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
@@ -33,9 +35,9 @@ pub(super) fn refusal(status: StatusCode, text: String) -> Response<tonic::body:
 }
 
 /// The state that all HTTP handlers share.
-type Shared<R> = State<(Replica<R>, Monitor)>;
+type Shared<R> = State<(Replica<R>, Arc<Monitor>)>;
 
-pub(super) fn router<R: Runtime>(replica: Replica<R>, monitor: Monitor) -> Router {
+pub(super) fn router<R: Runtime>(replica: Replica<R>, monitor: Arc<Monitor>) -> Router {
     let mut router = Router::new()
         .route("/health", any(health::<R>))
         .route("/metrics", any(measured::<R>))
@@ -64,15 +66,16 @@ async fn health<R: Runtime>(
     }
     let serializable = query(&uri).any(|pair| pair == ("serializable", "true"));
     let alarm = replica
+        .maintenance()
         .alarms()
         .into_iter()
         .map(|alarm| convert::kind_name(alarm.kind))
         .find(|kind| !query(&uri).any(|pair| pair == ("exclude", *kind)));
     let reason = if let Some(kind) = alarm {
         Some(format!("ALARM {kind}"))
-    } else if replica.is_fenced() {
+    } else if replica.fencing().is_fenced() {
         super::fence::reason(&replica)
-    } else if !serializable && replica.present_leader().is_none() {
+    } else if !serializable && replica.leadership().present_leader().is_none() {
         Some("RAFT NO LEADER".to_owned())
     } else {
         let read = read(&replica, serializable).await;
@@ -109,9 +112,9 @@ pub(super) async fn read<R: Runtime>(
 }
 
 async fn measured<R: Runtime>(State((replica, monitor)): Shared<R>) -> Response<Body> {
-    let text = metrics::text(&replica, &monitor);
+    let families = metrics::all(&replica, &monitor);
     monitor.health.scrapes.with_label_values(&["200"]).inc();
-    ([(header::CONTENT_TYPE, prometheus::TEXT_FORMAT)], text).into_response()
+    metrics::response(families)
 }
 
 async fn vars<R: Runtime>(State((replica, _)): Shared<R>) -> Response<Body> {
@@ -124,7 +127,7 @@ async fn versions<R: Runtime>(State((replica, _)): Shared<R>, method: Method) ->
     if method != Method::GET {
         return only_get();
     }
-    let (cluster, storage) = match replica.cluster_version() {
+    let (cluster, storage) = match replica.versions().cluster_version() {
         None => ("not_decided".to_owned(), "unknown".to_owned()),
         Some(version) => (format!("{version}.0"), version::storage(Some(version))),
     };

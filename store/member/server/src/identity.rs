@@ -15,7 +15,7 @@ pub(super) async fn requester<R: Runtime>(
     replica: &Replica<R>,
     metadata: &MetadataMap,
 ) -> Result<Requester, Error> {
-    replica.identify(&Credential::of(metadata)).await.map_err(|_| Error::InvalidAuthToken)
+    replica.auth().identify(&Credential::of(metadata)).await.map_err(|_| Error::InvalidAuthToken)
 }
 
 /// Checks the permission for a request before the member works on it. Refuses only on a current state.
@@ -28,7 +28,7 @@ pub(super) async fn permit<R: Runtime>(
 ) -> Result<(), Error> {
     let check = || replica.state().with_machine(|it| it.check_txn_permitted(by, request));
     // A signed token may be newer than this member's state.
-    if replica.with_auth(|auth| auth.check_unchanged(by)).is_ok() && check().is_ok() {
+    if replica.auth().with_auth(|auth| auth.check_unchanged(by)).is_ok() && check().is_ok() {
         return Ok(());
     }
     replica.read_barrier().await.map_err(error_mapping::unavailable)?;
@@ -40,8 +40,8 @@ pub(super) async fn rescuer<R: Runtime>(
     replica: &Replica<R>,
     metadata: &MetadataMap,
 ) -> Result<Requester, Error> {
-    let auth_revision = replica.with_auth(Auth::revision);
-    match replica.local_tokens().owner(&Credential::of(metadata), auth_revision) {
+    let auth_revision = replica.auth().with_auth(Auth::revision);
+    match replica.auth().local_tokens().owner(&Credential::of(metadata), auth_revision) {
         Some(by) => Ok(by),
         None => requester(replica, metadata).await,
     }
@@ -88,7 +88,7 @@ pub(super) async fn admit<R: Runtime>(
     headers: &HeaderMap,
 ) -> Result<(), Error> {
     let (for_root, for_users) = (FOR_ROOT.contains(&path), FOR_USERS.contains(&path));
-    if !(for_root || for_users) || !replica.with_auth(Auth::is_enabled) {
+    if !(for_root || for_users) || !replica.auth().with_auth(Auth::is_enabled) {
         return Ok(());
     }
     let metadata = MetadataMap::from_headers(headers.clone());
@@ -96,7 +96,7 @@ pub(super) async fn admit<R: Runtime>(
         true => rescuer(replica, &metadata).await?,
         false => requester(replica, &metadata).await?,
     };
-    let checked = replica.with_auth(|auth| match for_root {
+    let checked = replica.auth().with_auth(|auth| match for_root {
         true => auth.check_admin(&by),
         false => auth.check_known(&by),
     });

@@ -27,6 +27,7 @@ use tonic::{Request, Response, Status};
 
 use super::abandoned::Abandoned;
 use super::admission::{Admission, Caller};
+use super::client_limits::Entries;
 use super::lists::{self, Bare};
 use super::prefixes::Reads;
 use super::range_reply::{RangeReply, StreamReply};
@@ -46,9 +47,9 @@ pub(super) struct KvService<R: Runtime> {
 }
 
 impl<R: Runtime> KvService<R> {
-    pub(super) fn new(replica: Replica<R>, reads: Arc<Reads>) -> Self {
-        let (abandoned, admission) = (Abandoned::start::<R>(), Admission::new(replica.clone()));
-        Self { abandoned, admission, replica, reads }
+    pub(super) fn new(replica: Replica<R>, reads: Arc<Reads>, limits: Arc<Entries>) -> Self {
+        let admission = Admission::new(replica.clone(), limits);
+        Self { abandoned: Abandoned::start::<R>(), admission, replica, reads }
     }
 
     fn limits(&self) -> Limits {
@@ -60,7 +61,7 @@ impl<R: Runtime> KvService<R> {
     }
 
     async fn room(&self, bytes: u64) -> Result<(), Error> {
-        if self.replica.has_room(bytes).await { Ok(()) } else { Err(Error::NoSpace) }
+        if self.replica.quota().has_room(bytes).await { Ok(()) } else { Err(Error::NoSpace) }
     }
 
     async fn propose(&self, by: Requester, command: Command) -> Result<(i64, Outcome), Status> {
@@ -97,7 +98,7 @@ impl<R: Runtime> KvService<R> {
         // A write that a limit refuses must not raise the alarm.
         self.room(cost).await?;
         let (replica, by) = (self.replica.clone(), caller.by.clone());
-        let answer = self.abandoned.propose(replica, admitted, by, command).await;
+        let answer = self.abandoned.run_to_end(replica, admitted, by, command).await;
         answer.map_err(error_mapping::proposal)
     }
 }
@@ -154,7 +155,7 @@ impl<R: Runtime> KvService<R> {
     ) -> RpcResult<RangeReply> {
         let (metadata, extensions, request) = request.into_parts();
         // A learner may lag arbitrarily far behind the leader, so it refuses linearizable reads.
-        if !request.serializable && self.replica.is_learner() {
+        if !request.serializable && self.replica.cluster().is_learner() {
             return Err(Error::NotSupportedForLearner.into());
         }
         validate::range(&request)?;

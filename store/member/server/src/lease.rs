@@ -77,12 +77,13 @@ impl<R: Runtime> LeaseService<R> {
         credential: &Credential,
         id: i64,
     ) -> Result<LeaseKeepAliveResponse, Status> {
-        let by = self.replica.identify(credential).await.map_err(|_| Error::InvalidAuthToken)?;
-        self.replica.check_renewable(&by, id).map_err(error_mapping::auth)?;
+        let by =
+            self.replica.auth().identify(credential).await.map_err(|_| Error::InvalidAuthToken)?;
+        self.replica.auth().check_renewable(&by, id).map_err(error_mapping::auth)?;
         // Build the header before renewing. The response implies that the lease existed at the header's revision, and a
         // revision read after the renewal could already include the lease's revocation.
         let header = header::now(&self.replica);
-        let ttl = self.replica.renew_lease(id).await.map_err(unanswered)?;
+        let ttl = self.replica.lease().renew_lease(id).await.map_err(unanswered)?;
         Ok(LeaseKeepAliveResponse { header, id, ttl: ttl.unwrap_or(0) })
     }
 }
@@ -120,7 +121,7 @@ impl<R: Runtime> Lease for LeaseService<R> {
         let id = if request.id == 0 { random_id::<R>() } else { request.id };
         let grant = granted(&request, id, self.replica.config().lease_ttl_min())?;
         let by = identity::requester(&self.replica, &metadata).await?;
-        if !self.replica.has_room(GRANT_BYTES).await {
+        if !self.replica.quota().has_room(GRANT_BYTES).await {
             return Err(Error::NoSpace.into());
         }
         let (revision, outcome) = self.propose(by, LeaseCommand::Grant(grant)).await?;
@@ -169,7 +170,7 @@ impl<R: Runtime> Lease for LeaseService<R> {
         let answers = if needs_leader {
             let replica = self.replica.clone();
             let lost = stream::once(async move {
-                replica.wait_until_leaderless().await;
+                replica.leadership().wait_until_leaderless().await;
                 Err(Error::NoLeader.into())
             });
             // `select` ends only when both streams have ended, but `lost` stays pending while there is a leader. So
@@ -189,9 +190,9 @@ impl<R: Runtime> Lease for LeaseService<R> {
     ) -> RpcResult<LeaseTimeToLiveResponse> {
         let (metadata, _, LeaseTimeToLiveRequest { id, keys }) = request.into_parts();
         let by = identity::requester(&self.replica, &metadata).await?;
-        let left = self.replica.lease_time_to_live(id, keys).await.map_err(unanswered)?;
+        let left = self.replica.lease().lease_time_to_live(id, keys).await.map_err(unanswered)?;
         let shown = left.iter().flat_map(|left| &left.keys);
-        self.replica.check_readable(&by, shown).map_err(error_mapping::rejection)?;
+        self.replica.auth().check_readable(&by, shown).map_err(error_mapping::rejection)?;
         let header = header::now(&self.replica);
         let response = match left {
             Some(left) => LeaseTimeToLiveResponse {
@@ -211,8 +212,9 @@ impl<R: Runtime> Lease for LeaseService<R> {
         request: Request<LeaseLeasesRequest>,
     ) -> RpcResult<LeaseLeasesResponse> {
         let by = identity::requester(&self.replica, request.metadata()).await?;
-        self.replica.check_listable(&by).map_err(error_mapping::auth)?;
-        let leases = self.replica.leases().into_iter().map(|id| LeaseStatus { id }).collect();
+        self.replica.auth().check_listable(&by).map_err(error_mapping::auth)?;
+        let leases =
+            self.replica.lease().leases().into_iter().map(|id| LeaseStatus { id }).collect();
         Ok(Response::new(LeaseLeasesResponse { header: header::now(&self.replica), leases }))
     }
 }

@@ -36,6 +36,7 @@ mod message_counter;
 mod metrics;
 mod monitor;
 mod paths;
+mod peer_metrics;
 mod prefixes;
 mod range_reply;
 mod range_stream;
@@ -47,6 +48,7 @@ mod starting;
 mod txn_reply;
 mod validate;
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 
 use detcd_config::Config;
@@ -73,7 +75,7 @@ use crate::gateway::Gateway;
 
 pub use self::prefixes::Grouping;
 pub use self::router::ApiRouter;
-pub use self::starting::until_started;
+pub use self::starting::{MonitorPages, until_started};
 pub use self::validate::Limits;
 
 type RpcResult<T> = Result<tonic::Response<T>, tonic::Status>;
@@ -87,7 +89,7 @@ pub fn pages<R: Runtime>(
 ) -> ApiRouter<R> {
     let state = replica.state();
     let known: [&dyn Meter; 4] =
-        [state.meter(), state.storage().meter(), replica.meter(), replica.peer_meters()];
+        [state.meter(), state.storage().meter(), replica.meter(), replica.peers().meters()];
     let meters = [meters, &known].concat();
     let monitor = Monitor::new(CallMetrics::new(&replica.config()), &meters);
     ApiRouter::new(replica, monitor, observer)
@@ -105,7 +107,13 @@ pub fn answers<R: Runtime>(
     let reads = Arc::new(prefixes::Reads::default());
     let usage = prefixes::page(replica.clone(), watch.hub.clone(), Arc::clone(&reads));
     let pages = pages.with_page("/debug/prefixes", usage);
-    let kv = KvService::new(replica.clone(), reads);
+    let monitor = Arc::clone(&pages.monitor);
+    monitor.serves_clients.store(true, Ordering::Relaxed);
+    if config.enable_console {
+        let (history, replica, monitor) = (pages.history.clone(), replica.clone(), monitor.clone());
+        tasks.until_stop(async move { history.record(&replica, &monitor).await });
+    }
+    let kv = KvService::new(replica.clone(), reads, Arc::clone(&monitor.limits));
     let lease = LeaseService::new(replica.clone(), tasks.stop().clone());
     let parts = (kv.clone(), lease.clone(), watch.clone());
     let client = concurrency::Client::new(replica.clone(), parts, tasks.clone());
@@ -114,7 +122,7 @@ pub fn answers<R: Runtime>(
         services::watch(watch),
         services::lease(lease),
         services::cluster(ClusterService::new(replica.clone())),
-        services::maintenance(MaintenanceService::new(replica.clone())),
+        services::maintenance(MaintenanceService::new(replica.clone(), &monitor)),
         services::health(HealthService),
         services::auth(AuthService::new(replica)),
         services::lock(LockService::new(client.clone())),
@@ -128,5 +136,5 @@ pub fn answers<R: Runtime>(
     pages.with(services, front)
 }
 
-/// The earlier name of [`ApiRouter`].
-pub use self::ApiRouter as Answers;
+#[deprecated(note = "use `ApiRouter`")]
+pub type Answers<R> = ApiRouter<R>;

@@ -5,6 +5,7 @@ mod without_keys;
 
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
@@ -23,10 +24,11 @@ use detcd_machine::{Alarm, ClusterCommand, Command, Outcome, Requester, Version}
 use detcd_replica::{MoveError, Replica};
 use detcd_runtime::Runtime;
 use detcd_storage as storage;
-use futures_util::{Stream, stream};
+use futures_util::{Stream, TryStreamExt, stream};
 use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status};
 
+use super::monitor::Monitor;
 use super::{error_mapping, header, identity};
 use crate::RpcResult;
 
@@ -41,21 +43,23 @@ const HASHES_MAX: usize = 2;
 pub(super) struct MaintenanceService<R: Runtime> {
     replica: Replica<R>,
     hashes: Arc<Semaphore>,
+    snapshot_sent: Arc<AtomicU64>,
 }
 
 impl<R: Runtime> MaintenanceService<R> {
-    pub(super) fn new(replica: Replica<R>) -> Self {
-        Self { replica, hashes: Arc::new(Semaphore::new(HASHES_MAX)) }
+    pub(super) fn new(replica: Replica<R>, monitor: &Monitor) -> Self {
+        let snapshot_sent = Arc::clone(&monitor.snapshot_sent);
+        Self { replica, hashes: Arc::new(Semaphore::new(HASHES_MAX)), snapshot_sent }
     }
 
     /// Executes an alarm request, and returns the alarms that the request lists, raises or clears.
     async fn alarms(&self, by: Requester, request: &AlarmRequest) -> Result<Vec<Alarm>, Status> {
         if request.action() == AlarmAction::Get {
-            if !self.replica.is_fenced() {
+            if !self.replica.fencing().is_fenced() {
                 self.replica.read_barrier().await.map_err(error_mapping::proposal)?;
             }
             let kind = convert::kind_of(request.alarm);
-            let mut alarms = self.replica.alarms();
+            let mut alarms = self.replica.maintenance().alarms();
             alarms.retain(|alarm| kind.is_none_or(|kind| kind == alarm.kind));
             return Ok(alarms);
         }
@@ -89,7 +93,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
             0 => vec![Error::NoLeader.message().to_owned()],
             _ => Vec::new(),
         };
-        errors.extend(self.replica.alarms().into_iter().map(in_words));
+        errors.extend(self.replica.maintenance().alarms().into_iter().map(in_words));
         errors.extend(super::fence::reason(&self.replica));
         Ok(Response::new(StatusResponse {
             header: header::now(&self.replica),
@@ -102,9 +106,9 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
             errors,
             db_size_in_use: status.db_size_in_use,
             is_learner: status.is_learner,
-            storage_version: version::storage(self.replica.cluster_version()),
+            storage_version: version::storage(self.replica.versions().cluster_version()),
             db_size_quota: status.db_size_quota,
-            downgrade_info: Some(downgrade_info(self.replica.downgrade_target())),
+            downgrade_info: Some(downgrade_info(self.replica.versions().downgrade_target())),
         }))
     }
 
@@ -119,7 +123,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
     /// Returns unused database space to the file system. Unlike in etcd, the member serves other requests
     /// meanwhile.
     async fn defragment(&self, _: Request<DefragmentRequest>) -> RpcResult<DefragmentResponse> {
-        let done = self.replica.defragment().await;
+        let done = self.replica.maintenance().defragment().await;
         done.map_err(|error| match error {
             storage::Error::Stopped | storage::Error::Failed(_) => Error::Stopped.into(),
             // Like etcd, return the text of the internal error.
@@ -140,7 +144,8 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
     async fn hash_kv(&self, request: Request<HashKvRequest>) -> RpcResult<HashKvResponse> {
         let revision = request.get_ref().revision;
         let _turn = self.hashes.acquire().await;
-        let answer = self.replica.hash_at(revision).await.map_err(error_mapping::range)?;
+        let answer =
+            self.replica.maintenance().hash_at(revision).await.map_err(error_mapping::range)?;
         Ok(Response::new(HashKvResponse {
             header: header::at(&self.replica, answer.revision),
             hash: answer.hash.hash,
@@ -154,8 +159,11 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
         let mut charge = request.extensions().get().map(Account::result).unwrap_or_default();
         // A backup must not fail for careless readers, and only a few snapshots run at a time.
         charge.set(SNAPSHOT_MEMORY_BYTES);
-        let file = self.replica.snapshot_file().await.map_err(error_mapping::unavailable)?;
-        let file = without_keys::if_asked(file, &request);
+        let file =
+            self.replica.maintenance().snapshot_file().await.map_err(error_mapping::unavailable)?;
+        let has_keys = !without_keys::is_asked::<R, _>(&request);
+        let file = if has_keys { file } else { file.without_keys() };
+        let (begin, sent) = (R::wall_clock().as_secs(), Arc::clone(&self.snapshot_sent));
         // The guard has checked the headers, but a client can send the message much later, when its token has ended.
         let headers = request.into_parts().0.into_headers();
         identity::admit(&self.replica, "/etcdserverpb.Maintenance/Snapshot", &headers).await?;
@@ -170,6 +178,11 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
             });
             Ok(response.map(|response| (response, (file, charge))))
         });
+        let pieces = pieces.inspect_ok(move |piece| {
+            if has_keys && piece.remaining_bytes == 0 {
+                sent.fetch_max(begin, Ordering::Relaxed);
+            }
+        });
         Ok(Response::new(Box::pin(pieces)))
     }
 
@@ -177,7 +190,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
         &self,
         request: Request<MoveLeaderRequest>,
     ) -> RpcResult<MoveLeaderResponse> {
-        match self.replica.move_leader(request.into_inner().target_id).await {
+        match self.replica.leadership().move_leader(request.into_inner().target_id).await {
             Ok(()) => Ok(Response::new(MoveLeaderResponse::default())),
             Err(MoveError::NotLeader) => Err(Error::NotLeader.into()),
             Err(MoveError::BadTransferee) => Err(Error::BadLeaderTransferee.into()),
@@ -192,16 +205,16 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
         let wrong = |_| Status::from(Error::WrongDowngradeVersionFormat);
         let version = match request.action() {
             DowngradeAction::Validate => {
-                self.replica.validate_downgrade(target().map_err(wrong)?).await
+                self.replica.versions().validate_downgrade(target().map_err(wrong)?).await
             }
             DowngradeAction::Enable => {
                 let command = ClusterCommand::EnableDowngrade(target().map_err(wrong)?);
                 let by = identity::requester(&self.replica, &metadata).await?;
-                self.replica.change_downgrade(by, command).await
+                self.replica.versions().change_downgrade(by, command).await
             }
             DowngradeAction::Cancel => {
                 let by = identity::requester(&self.replica, &metadata).await?;
-                self.replica.change_downgrade(by, ClusterCommand::CancelDowngrade).await
+                self.replica.versions().change_downgrade(by, ClusterCommand::CancelDowngrade).await
             }
         };
         let version = version.map_err(error_mapping::range)?.to_string();

@@ -1,16 +1,20 @@
 //! Serves `/metrics` in Prometheus's text format. The response combines the metrics that each component records
 //! with values that are read at scrape time. Names, types and labels are the same as in etcd.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
 use detcd_budget::Budget;
 use detcd_config::Config;
 use detcd_config::version;
 use detcd_convert as convert;
-use detcd_replica::{MemberStatus, Replica};
+use detcd_replica::{Exclusion, MemberStatus, Replica};
 use detcd_runtime::{Process, Runtime};
 use detcd_telemetry::meter::{gauges, histogram};
 use prometheus::core::Collector;
+use prometheus::proto::MetricFamily;
 use prometheus::{Counter, Gauge, IntCounter, IntGauge, Opts, Registry, TextEncoder};
 
 use super::monitor::Monitor;
@@ -47,28 +51,97 @@ impl Page {
     }
 }
 
-pub(super) fn text<R: Runtime>(replica: &Replica<R>, monitor: &Monitor) -> String {
+pub(super) fn response(mut families: Vec<MetricFamily>) -> Response {
+    families.sort_by(|one, other| one.name().cmp(other.name()));
+    let text = TextEncoder::new().encode_to_string(&families).expect("a string can be written");
+    ([(header::CONTENT_TYPE, prometheus::TEXT_FORMAT)], text).into_response()
+}
+
+pub(super) fn all<R: Runtime>(replica: &Replica<R>, monitor: &Monitor) -> Vec<MetricFamily> {
     let page = Page::default();
-    let status = replica.status();
-    cluster(&page, replica, &status);
-    peers(&page, replica);
     absent_parts(&page);
-    features(&page, &replica.config());
-    database(&page, replica, &status);
-    budget(&page, replica.budget());
-    if let Some(used) = R::process() {
-        process(&page, &used);
-    }
     monitor.calls.collectors().into_iter().for_each(|metric| page.register(metric));
     let mut families = page.0.gather();
-    families.extend(monitor.registry.gather());
+    families.extend(of_state(replica, monitor));
     for mut commits in replica.state().storage().meter().commits.collect() {
         // Of the three phases of etcd's commit, detcd has only this one.
         commits.set_name("etcd_debugging_disk_backend_commit_write_duration_seconds".to_owned());
         families.push(commits);
     }
-    families.sort_by(|one, other| one.name().cmp(other.name()));
-    TextEncoder::new().encode_to_string(&families).expect("a string can be written")
+    families
+}
+
+/// Leaves out the metrics of each gRPC method, which are most of the page.
+pub(super) fn of_state<R: Runtime>(replica: &Replica<R>, monitor: &Monitor) -> Vec<MetricFamily> {
+    let (page, status) = (Page::default(), replica.status());
+    always::<R>(&page, monitor.serves_clients.load(Relaxed), status.leader != 0);
+    cluster(&page, replica, &status);
+    peers(&page, replica);
+    features(&page, &replica.config());
+    database(&page, replica, &status);
+    doubts(&page, replica);
+    budget(&page, replica.budget());
+    monitor.limits.collectors(replica.config()).into_iter().for_each(|it| page.register(it));
+    page.gauge(
+        "detcd_snapshot_sent_timestamp_seconds",
+        "Unix time of the newest snapshot that was completely sent to a client; 0 if none since the start.",
+        number(monitor.snapshot_sent.load(Relaxed)),
+    );
+    let mut families = page.0.gather();
+    families.extend(monitor.registry.gather());
+    families
+}
+
+/// The metrics of a member that has no state yet.
+pub(super) fn while_starting<R: Runtime>(early: &Registry) -> Vec<MetricFamily> {
+    let page = Page::default();
+    always::<R>(&page, false, false);
+    let mut families = page.0.gather();
+    families.extend(early.gather());
+    families
+}
+
+/// A starting member passes a scrape, so it must report its lack of a leader for etcd's alerts to notice it.
+fn always<R: Runtime>(page: &Page, serves_clients: bool, has_leader: bool) {
+    let build = Opts::new("detcd_build_info", "Release and commit of detcd.")
+        .const_label("version", version::RELEASE)
+        .const_label("commit", version::commit());
+    page.add(IntGauge::with_opts(build).inspect(|gauge| gauge.set(1)));
+    let help = "Whether the member has yet to open its client URLs.";
+    page.gauge("detcd_starting", help, (!serves_clients).into());
+    page.gauge("etcd_server_has_leader", "Whether the member knows a leader.", has_leader.into());
+    if let Some(used) = R::process() {
+        process(page, &used);
+    }
+    if let Some((limit, free)) = R::memory_limit().zip(R::free_memory()) {
+        let help = "The lowest memory limit among the machine, the cgroups and ulimit.";
+        page.gauge("detcd_memory_limit_bytes", help, number(limit));
+        let help = "Memory that the process could still use under its limits.";
+        page.gauge("detcd_memory_free_bytes", help, number(free));
+    }
+}
+
+fn doubts<R: Runtime>(page: &Page, replica: &Replica<R>) {
+    let fence = replica.fencing().fence();
+    let help = "Whether the member serves no clients, because its data is disputed.";
+    page.gauge("detcd_fenced", help, fence.is_some().into());
+    if let Some(fence) = fence {
+        let help = "Why the member is fenced; missing at other times.";
+        page.label("detcd_fence_info", help, "reason", fence.reason);
+    }
+    let help = "Whether the member stays out of Raft for this cause: torn_log or other_history.";
+    let excluded = gauges("detcd_raft_excluded", help, &["cause"]);
+    for (name, cause) in
+        [("torn_log", Exclusion::TornTail), ("other_history", Exclusion::OtherHistory)]
+    {
+        excluded.with_label_values(&[name]).set(replica.fencing().is_excluded_for(cause).into());
+    }
+    page.register(Box::new(excluded));
+    page.gauge(
+        "detcd_block_repair_waiters",
+        "Reads and background steps that wait for another member's copy of a damaged block.",
+        number(replica.state().storage().steps_awaiting_rows() as u64),
+    );
 }
 
 fn cluster<R: Runtime>(page: &Page, replica: &Replica<R>, status: &MemberStatus) {
@@ -76,22 +149,18 @@ fn cluster<R: Runtime>(page: &Page, replica: &Replica<R>, status: &MemberStatus)
     page.label("etcd_server_id", "Id of this member.", "server_id", format!("{id:x}"));
     let server = version::ETCD_COMPATIBLE_VERSION.to_owned();
     page.label("etcd_server_version", "Version of this member.", "server_version", server);
-    if let Some(version) = replica.cluster_version() {
+    if let Some(version) = replica.versions().cluster_version() {
         let help = "Version of the cluster.";
         page.label("etcd_cluster_version", help, "cluster_version", version.to_string());
     }
-    let has_leader = i64::from(status.leader != 0);
-    page.gauge("etcd_server_has_leader", "Whether the member knows a leader.", has_leader);
     let is_leader = i64::from(status.leader == id);
     page.gauge("etcd_server_is_leader", "Whether the member is the leader.", is_leader);
-    let help = "Whether the member serves no clients, because its data is disputed.";
-    page.gauge("detcd_fenced", help, replica.is_fenced().into());
     let is_learner = i64::from(status.is_learner);
     page.gauge("etcd_server_is_learner", "Whether the member is a learner.", is_learner);
     page.counter(
         "etcd_server_leader_changes_seen_total",
         "Leaders that the member has seen since its start.",
-        replica.leader_changes(),
+        replica.leadership().leader_changes(),
     );
     page.gauge(
         "etcd_server_proposals_committed_total",
@@ -105,7 +174,7 @@ fn cluster<R: Runtime>(page: &Page, replica: &Replica<R>, status: &MemberStatus)
     );
     let alarms =
         gauges("etcd_debugging_server_alarms", "The active alarms.", &["server_id", "alarm_type"]);
-    for alarm in replica.alarms() {
+    for alarm in replica.maintenance().alarms() {
         let (member, kind) = (format!("{:x}", alarm.member), convert::kind_name(alarm.kind));
         alarms.with_label_values(&[member.as_str(), kind]).set(1);
     }
@@ -146,16 +215,16 @@ fn peers<R: Runtime>(page: &Page, replica: &Replica<R>) {
     let help = "Whether this member has a connection to the other one.";
     let active = gauges("etcd_network_active_peers", help, &labels);
     let local = replica.member_id();
-    for member in replica.members() {
+    for member in replica.cluster().members() {
         let names = [format!("{local:x}"), format!("{:x}", member.id)];
         known.with_label_values(&names).set(1);
-        let is_connected = replica.is_connected(member.id);
-        let is_active = match replica.present_leader() {
+        let is_connected = replica.peers().is_connected(member.id);
+        let is_active = match replica.leadership().present_leader() {
             _ if member.id == local => continue,
             Some(leader) if leader == local => {
                 // The connection to a frozen member stays open.
                 let time = Duration::from_secs(1) + 3 * replica.config().election_timeout();
-                is_connected && !replica.peer_meters().of(member.id).is_silent::<R>(time)
+                is_connected && !replica.peers().meters().of(member.id).is_silent::<R>(time)
             }
             // A follower connects to others only on demand, so a missing connection says nothing.
             Some(_) if !is_connected => continue,

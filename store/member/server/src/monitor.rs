@@ -1,11 +1,13 @@
-//! The metrics registry, and the metrics about health checks.
+//! The metrics registry, and the metrics that the client API records besides those of calls.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use detcd_telemetry::meter::{Meter, counter, counters, gauges, meter};
 use prometheus::{IntCounter, IntCounterVec, IntGaugeVec, Registry};
 
 use super::call_metrics::CallMetrics;
+use super::client_limits::Entries;
 
 meter! {
     pub(crate) struct HealthMeter {
@@ -44,22 +46,31 @@ impl HealthMeter {
     }
 }
 
-#[derive(Clone)]
 pub(super) struct Monitor {
     pub(super) calls: Arc<CallMetrics>,
     pub(super) health: HealthMeter,
     /// The metrics of all components of the member.
     pub(super) registry: Registry,
+    pub(super) limits: Arc<Entries>,
+    pub(super) serves_clients: AtomicBool,
+    /// When the newest snapshot that was completely sent to a client began, in seconds since the Unix epoch.
+    pub(super) snapshot_sent: Arc<AtomicU64>,
 }
 
 impl Monitor {
     /// Creates the registry and registers `meters`, the metrics of the other components.
     pub(super) fn new(calls: CallMetrics, meters: &[&dyn Meter]) -> Self {
-        let (registry, health) = (Registry::new(), HealthMeter::default());
-        let own: [&dyn Meter; 1] = [&health];
-        for collector in meters.iter().chain(&own).flat_map(|meter| meter.collectors()) {
-            registry.register(collector).expect("each name is used once");
-        }
-        Self { calls: Arc::new(calls), health, registry }
+        let health = HealthMeter::default();
+        let registry = registry(&[meters, &[&health]].concat());
+        let (limits, serves_clients, snapshot_sent) = Default::default();
+        Self { calls: Arc::new(calls), health, registry, limits, serves_clients, snapshot_sent }
     }
+}
+
+pub(super) fn registry(meters: &[&dyn Meter]) -> Registry {
+    let registry = Registry::new();
+    for collector in meters.iter().flat_map(|meter| meter.collectors()) {
+        registry.register(collector).expect("each name is used once");
+    }
+    registry
 }

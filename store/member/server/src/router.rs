@@ -18,11 +18,11 @@ use tonic::body::Body;
 use tower_service::Service;
 
 use super::call::Call;
-use super::call_metrics::CallMetrics;
 use super::cors::CorsPolicy;
 use super::monitor::Monitor;
+use super::peer_metrics::Samples;
 use super::services::Services;
-use super::{console, error_texts, guard, http, paths};
+use super::{console, error_texts, guard, http, metrics, paths};
 use crate::gateway::{Gateway, web_socket};
 
 /// Routes gRPC calls to their service, and other requests to the JSON gateway or to HTTP endpoints such as `/health`.
@@ -31,9 +31,10 @@ use crate::gateway::{Gateway, web_socket};
 pub struct ApiRouter<R: Runtime> {
     replica: Replica<R>,
     services: Arc<Services>,
-    calls: Arc<CallMetrics>,
+    pub(super) monitor: Arc<Monitor>,
     observer: Arc<dyn Observer>,
     http: Router,
+    pub(super) history: Arc<console::History<R>>,
     /// The CORS policy and the JSON gateway; `None` on `--listen-metrics-urls`.
     front: Option<Arc<Frontend>>,
     relay: Option<Arc<Relay>>,
@@ -62,9 +63,13 @@ impl Frontend {
 impl<R: Runtime> ApiRouter<R> {
     /// Creates a handler that serves only the HTTP endpoints, and no gRPC calls.
     pub(super) fn new(replica: Replica<R>, monitor: Monitor, observer: Arc<dyn Observer>) -> Self {
-        let calls = monitor.calls.clone();
-        let http = http::router(replica.clone(), monitor);
-        Self { replica, services: Arc::default(), calls, observer, http, front: None, relay: None }
+        let (monitor, (services, history)) = (Arc::new(monitor), Default::default());
+        let http = http::router(replica.clone(), Arc::clone(&monitor));
+        Self { replica, services, monitor, observer, http, history, front: None, relay: None }
+    }
+
+    pub(super) fn samples(&self) -> Samples {
+        Samples::of(&metrics::of_state(&self.replica, &self.monitor))
     }
 
     pub(super) fn with_page(self, path: &str, page: MethodRouter) -> Self {
@@ -119,7 +124,8 @@ impl<R: Runtime> ApiRouter<R> {
     }
 
     async fn serve(&self, request: Request<Body>, service: &Methods) -> Response<Body> {
-        let Some(mut call) = Call::<R>::begin(&self.calls, &*self.observer, &request) else {
+        let Some(mut call) = Call::<R>::begin(&self.monitor.calls, &*self.observer, &request)
+        else {
             return guard::guard(&self.replica, request, service).await;
         };
         if call.admit(request.uri().path()).is_err() {
@@ -157,7 +163,12 @@ impl<R: Runtime> ApiRouter<R> {
                 gateway.answer::<R>(request, &config, Local(self)).await
             }
             None if console::serves(request.uri().path()) => {
-                console::answer(&self.replica, request.into_parts().0).await
+                console::answer(
+                    &self.replica,
+                    (&self.monitor, &self.history),
+                    request.into_parts().0,
+                )
+                .await
             }
             None => self.page(request).await,
         };
@@ -176,7 +187,7 @@ impl<R: Runtime> ApiRouter<R> {
     /// with that name, but the gateway ignores certificates. So the gateway refuses the request, as in etcd.
     fn names_user(&self, request: &Request<Body>) -> bool {
         let user = request.extensions().get::<transport::CertificateUser>();
-        user.is_some() && self.replica.with_auth(Auth::is_enabled)
+        user.is_some() && self.replica.auth().with_auth(Auth::is_enabled)
     }
 
     async fn page(self, mut request: Request<Body>) -> Response<Body> {

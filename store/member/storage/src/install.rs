@@ -122,7 +122,7 @@ impl<R: Runtime> SnapshotWriter<R> {
         Some((machine.compact_revision(), machine.revision()))
     }
 
-    /// The earlier name of [`last_applied`](Self::last_applied).
+    #[deprecated(note = "use `last_applied`")]
     pub fn mark(&self) -> Option<&LastApplied> {
         self.last_applied()
     }

@@ -110,5 +110,5 @@ impl Default for Options {
     }
 }
 
-/// The earlier name of [`LastApplied`].
-pub use self::LastApplied as Mark;
+#[deprecated(note = "use `LastApplied`")]
+pub type Mark = LastApplied;

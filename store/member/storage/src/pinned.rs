@@ -87,7 +87,7 @@ impl<R: Runtime, C: Collect> Pinned<R, C> {
         &self.last_applied
     }
 
-    /// The earlier name of [`last_applied`](Self::last_applied).
+    #[deprecated(note = "use `last_applied`")]
     pub fn mark(&self) -> &LastApplied {
         self.last_applied()
     }

@@ -65,6 +65,11 @@ impl<R: Runtime> Storage<R> {
         Ok(self.shared.database()?.view().meta.get(key))
     }
 
+    /// How many reads and background steps wait for the rows of a damaged block.
+    pub fn steps_awaiting_rows(&self) -> usize {
+        Arc::strong_count(&self.shared.awaiting_rows) - 1
+    }
+
     /// Whether the storage has failed because of damaged data.
     pub fn is_damaged(&self) -> bool {
         self.shared.now().is_damaged
@@ -123,6 +128,7 @@ impl<R: Runtime> Shared<R> {
     /// Returns false if another step has fetched the block meanwhile.
     async fn fetch(&self, damage: &Damage, at: usize) -> Result<bool, Error> {
         let (mut attempts, mut warnings) = (0, Throttle::<R>::default());
+        let _counted = Arc::clone(&self.awaiting_rows);
         while attempts < ATTEMPTS_MAX {
             let fetching = self.fetching.lock().await;
             if damage.segment.has_patch(at) {

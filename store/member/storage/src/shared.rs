@@ -46,6 +46,8 @@ pub(super) struct Shared<R: Runtime> {
     pub(super) copying: Arc<tokio::sync::Mutex<()>>,
     /// Held while blocks are fetched from other members.
     pub(super) fetching: tokio::sync::Mutex<()>,
+    /// Each step that waits for the rows of a damaged block holds a clone.
+    pub(super) awaiting_rows: Arc<()>,
     pub(super) registry: Arc<Registry>,
     pub(super) bases: Bases,
     progress: Receiver<R, Progress>,
@@ -111,6 +113,7 @@ impl<R: Runtime> Shared<R> {
             turn: Arc::default(),
             copying: Arc::default(),
             fetching: tokio::sync::Mutex::default(),
+            awaiting_rows: Arc::default(),
             progress,
         }
     }

@@ -59,12 +59,19 @@ impl<R: Runtime> SnapshotReader<R> {
         }
     }
 
+    /// The compressed size of the live rows, which is about the size of a snapshot without a base.
+    pub fn estimated_bytes(&self) -> u64 {
+        self.source.as_ref().map_or(0, |Source { view, .. }| {
+            view.history.sum(|it| u64::from(it.blocks_end()).saturating_sub(it.totals.garbage))
+        })
+    }
+
     /// The last applied entry and the membership of this snapshot.
     pub fn last_applied(&self) -> &LastApplied {
         &self.last_applied
     }
 
-    /// The earlier name of [`last_applied`](Self::last_applied).
+    #[deprecated(note = "use `last_applied`")]
     pub fn mark(&self) -> &LastApplied {
         self.last_applied()
     }

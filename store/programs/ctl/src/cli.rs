@@ -22,6 +22,7 @@ use clap::{CommandFactory as _, FromArgMatches, Parser, Subcommand};
 use crate::failure::{Failure, Result};
 use crate::go_text::invalid_number;
 use crate::help::with_help;
+use crate::output;
 
 pub(crate) use self::arguments::{command_first, lenient};
 
@@ -179,6 +180,12 @@ pub(crate) fn parsed<T: FromArgMatches>(
     program: &str,
     mut arguments: Vec<OsString>,
 ) -> Result<T> {
+    // etcd's tools lack this flag, and scripts parse their command `version`.
+    if arguments == ["--version"] {
+        let line = format!("{} {}\n", command.get_name(), detcd_version::DESCRIPTION);
+        output::write(&mut std::io::stdout().lock(), line.as_bytes())?;
+        return Err(Failure::said());
+    }
     if arguments.first().is_some_and(|first| first == "help") {
         arguments.remove(0);
         arguments.push("--help".into());

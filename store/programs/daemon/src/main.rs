@@ -70,6 +70,7 @@ enum Reason {
 
 fn main() -> ExitCode {
     restart::fit_allocator();
+    version::set_commit(detcd_version::COMMIT);
     if let Some(code) = proxy::run().or_else(backup::run).or_else(takeover::run) {
         return code;
     }
@@ -123,11 +124,13 @@ fn run_member(settings: Settings) -> ExitCode {
 
 fn print_version() {
     let (os, architecture) = (std::env::consts::OS, std::env::consts::ARCH);
+    // Scripts search the output for "etcd Version", so the last line must not say "detcd Version".
     print(&format!(
-        "etcd Version: {}\nGit SHA: {}\nRust Version: {}\nOS/Arch: {os}/{architecture}\n",
+        "etcd Version: {}\nGit SHA: {}\nRust Version: {}\nOS/Arch: {os}/{architecture}\ndetcd {}\n",
         version::SERVER,
-        version::GIT_SHA,
+        version::commit(),
         version::RUST,
+        detcd_version::DESCRIPTION,
     ));
 }
 

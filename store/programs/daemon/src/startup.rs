@@ -22,7 +22,8 @@ pub(crate) fn log_settings(config: &Config, data_dir: &str, has_data: bool) {
     let is_new = config.initial_cluster_state == ClusterState::New;
     tracing::info!(
         "etcd-version" = version::SERVER,
-        "git-sha" = version::GIT_SHA,
+        "detcd-version" = version::RELEASE,
+        "git-sha" = version::commit(),
         "rust-version" = version::RUST,
         "os" = std::env::consts::OS,
         "arch" = std::env::consts::ARCH,
@@ -61,13 +62,13 @@ pub(crate) fn announce_readiness(node: &Member, gate: ClientGate) {
         // Even after a failure: without a quorum, operators need the status and serializable reads.
         let leaderless = async {
             tokio::time::sleep(2 * replica.config().election_timeout()).await;
-            while replica.present_leader().is_some() {
+            while replica.leadership().present_leader().is_some() {
                 tokio::time::sleep(LEADER_POLL).await;
             }
         };
         select(pin!(replica.read_barrier()), pin!(leaderless)).await;
         gate.open();
-        while !replica.is_published() || replica.read_barrier().await.is_err() {
+        while !replica.cluster().is_published() || replica.read_barrier().await.is_err() {
             tokio::time::sleep(LEADER_POLL).await;
         }
         tracing::info!("ready to serve client requests");

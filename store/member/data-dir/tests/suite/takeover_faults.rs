@@ -63,7 +63,7 @@ async fn take_over(around: Surroundings, etcd: Folders) -> Result<Node<SimRuntim
 async fn start(around: Surroundings, etcd: Folders) -> Result<State, Failure> {
     let node = take_over(around, etcd).await?;
     node.replica().read_barrier().await?;
-    let answer = node.replica().hash_at(0).await?;
+    let answer = node.replica().maintenance().hash_at(0).await?;
     let member_id = node.replica().header().member_id;
     Ok(State { member_id, revision: answer.revision, hash: answer.hash.hash })
 }
@@ -145,7 +145,8 @@ async fn members_and_read(
     etcd: Folders,
 ) -> (String, Result<(), Unavailable>) {
     let node = take_over(around, etcd).await.expect("two sources agree");
-    let names: Vec<_> = node.replica().members().into_iter().map(|member| member.name).collect();
+    let names: Vec<_> =
+        node.replica().cluster().members().into_iter().map(|member| member.name).collect();
     (names.join(" "), node.replica().read_barrier().await)
 }
 

@@ -42,8 +42,10 @@ impl<R: Runtime> Node<R> {
             return false;
         }
         // This member stops leading when the successor asks for its vote, which is before the successor leads.
-        let is_replaced = || self.replica.leader().is_some_and(|id| id != self.replica.member_id());
-        until::<R>(STEP_LIMIT, || is_replaced() || !self.replica.is_connected(successor)).await;
+        let is_replaced =
+            || self.replica.leadership().leader().is_some_and(|id| id != self.replica.member_id());
+        until::<R>(STEP_LIMIT, || is_replaced() || !self.replica.peers().is_connected(successor))
+            .await;
         if !is_replaced() {
             tracing::warn!(successor = format!("{successor:x}"), "leadership transfer timed out");
         }
@@ -55,7 +57,7 @@ impl<R: Runtime> Node<R> {
         // Followers forward commands to this member until they hear from the new leader. They can repeat a command that
         // is refused, but not one whose connection breaks.
         R::sleep(2 * self.replica.heartbeat()).await;
-        _ = R::timeout(STEP_LIMIT, self.replica.settled()).await;
+        _ = R::timeout(STEP_LIMIT, self.replica.leadership().settled()).await;
     }
 
     /// The other connected voters as (last replicated index, id), with the longest log first.
@@ -65,7 +67,7 @@ impl<R: Runtime> Node<R> {
         let matched =
             |id: u64| replication.get(&id).copied().flatten().map_or(0, |last| last.index);
         let others = metrics.membership_config.voter_ids().filter(|id| *id != metrics.id);
-        let connected = others.filter(|id| self.replica.is_connected(*id));
+        let connected = others.filter(|id| self.replica.peers().is_connected(*id));
         let mut successors: Vec<_> = connected.map(|id| (matched(id), id)).collect();
         successors.sort_unstable_by(|one, other| other.cmp(one));
         successors

@@ -53,7 +53,7 @@ impl<R: Runtime> Comparison<R> {
             let (Sightings { odd: sighted, has_conflict }, raised) =
                 (self.sightings().clone(), self.raised());
             since.retain(|id, _| sighted.contains(id));
-            if replica.leader() == Some(own) {
+            if replica.leadership().leader() == Some(own) {
                 // An alarm may be raised again for a new difference, which the last check has not seen. The new check
                 // waits for the open disputes, because it would restart their comparison.
                 let last_alarm = replica.state().last_corrupt_alarm();
@@ -77,13 +77,16 @@ impl<R: Runtime> Comparison<R> {
             }
             let is_recent = replica.evidence().findings().has_recent_conflict;
             // Without a leader, the member cannot know whether it has an alarm.
-            if has_conflict || replica.is_fenced() || replica.present_leader().is_none() {
+            if has_conflict
+                || replica.fencing().is_fenced()
+                || replica.leadership().present_leader().is_none()
+            {
                 conflict_at = R::Instant::now();
             } else if conflict_at.elapsed() >= END_WITHIN * timeout {
                 replica.evidence().change(|findings| findings.has_recent_conflict = false);
                 continue;
             }
-            if is_recent && !replica.is_fenced() && raised.contains(&own) {
+            if is_recent && !replica.fencing().is_fenced() && raised.contains(&own) {
                 self.propose_alarm(AlarmCommand::Deactivate(alarm_for(own))).await;
                 // The proposal may have failed.
                 conflict_at = R::Instant::now();

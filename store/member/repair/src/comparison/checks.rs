@@ -43,8 +43,9 @@ impl<R: Runtime> Comparison<R> {
 
     pub(super) async fn keep_checked(&self) {
         let replica = &self.member.replica;
-        let (timeout, leads) =
-            (replica.config().election_timeout(), || replica.leader() == Some(replica.member_id()));
+        let (timeout, leads) = (replica.config().election_timeout(), || {
+            replica.leadership().leader() == Some(replica.member_id())
+        });
         loop {
             if !self.needs_check() {
                 R::sleep(timeout).await;
@@ -55,6 +56,7 @@ impl<R: Runtime> Comparison<R> {
             while !leads() && !patience.is_zero() {
                 R::sleep(replica.heartbeat()).await;
                 patience = replica
+                    .leadership()
                     .leader()
                     .map_or(timeout, |_| patience.saturating_sub(replica.heartbeat()));
             }
@@ -66,7 +68,7 @@ impl<R: Runtime> Comparison<R> {
 
     async fn propose_check(&self) -> Option<()> {
         let replica = &self.member.replica;
-        replica.present_leader()?;
+        replica.leadership().present_leader()?;
         // A member that lags may find a check in the log, and could not apply its own in time.
         replica.read_barrier().await.ok()?;
         if self.needs_check() {

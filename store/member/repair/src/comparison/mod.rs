@@ -73,7 +73,7 @@ impl<R: Runtime> Comparison<R> {
         let names = R::blocking(move || disk.list()).await?;
         member.replica.evidence().load(Arc::clone(&member.disk), &names).await;
         let has_torn_tail = names.iter().any(|name| name == wal::TORN_TAIL);
-        member.replica.set_excluded(Exclusion::TornTail, has_torn_tail);
+        member.replica.fencing().set_excluded(Exclusion::TornTail, has_torn_tail);
         let comparison = Self {
             member,
             process: R::random_u64().max(1),
@@ -92,8 +92,8 @@ impl<R: Runtime> Comparison<R> {
         let disputes = replica.evidence().findings().disputes;
         let has_other_history =
             |id| disputes.get(&id).is_some_and(|it| it.conflict == Conflict::History);
-        let is_excluded = replica.members().iter().any(|it| has_other_history(it.id));
-        replica.set_excluded(Exclusion::OtherHistory, is_excluded);
+        let is_excluded = replica.cluster().members().iter().any(|it| has_other_history(it.id));
+        replica.fencing().set_excluded(Exclusion::OtherHistory, is_excluded);
         comparison.fence_for_disputes();
         Ok(Arc::new(comparison))
     }
@@ -152,6 +152,7 @@ impl<R: Runtime> Comparison<R> {
             let begin = R::Instant::now();
             // Without a leader, a member would not notice that the others go on without it.
             let position = replica
+                .leadership()
                 .present_leader()
                 .map(|_| (replica.status().raft_term, replica.state().applied_index()));
             let has_changed = position.is_none() || position != surveyed;
@@ -195,8 +196,8 @@ impl<R: Runtime> Comparison<R> {
             }
             Fence::new(self.describe(&disputes, &survey.first_differences), verdict.is_outvoted)
         });
-        replica.set_excluded(Exclusion::OtherHistory, verdict.is_excluded);
-        replica.set_fence(fence);
+        replica.fencing().set_excluded(Exclusion::OtherHistory, verdict.is_excluded);
+        replica.fencing().set_fence(fence);
         // The files of the disputes keep a repair from ever removing the member's data.
         if let Err(error) = replica.evidence().store::<R>().await {
             tracing::warn!(%error, "cannot store the result of a comparison");
@@ -216,7 +217,7 @@ impl<R: Runtime> Comparison<R> {
     fn decide(&self, survey: &Survey) -> Verdict {
         let replica = &self.member.replica;
         let (history, has_leader) =
-            (replica.state().cluster_history(), replica.present_leader().is_some());
+            (replica.state().cluster_history(), replica.leadership().present_leader().is_some());
         // A former peer is not in the member list, so no survey can settle a dispute with it. The operator must.
         let is_former_peer = |id: &u64, dispute: &mut Dispute| {
             dispute.conflict == Conflict::History
@@ -251,12 +252,12 @@ impl<R: Runtime> Comparison<R> {
         let disputes = self.member.replica.evidence().findings().disputes;
         if !disputes.is_empty() {
             let reason = self.describe(&disputes, &BTreeMap::new());
-            self.member.replica.set_fence(Some(Fence::new(reason, false)));
+            self.member.replica.fencing().set_fence(Some(Fence::new(reason, false)));
         }
     }
 
     fn describe(&self, disputes: &BTreeMap<u64, Dispute>, entries: &BTreeMap<u64, u64>) -> String {
-        let members = self.member.replica.members();
+        let members = self.member.replica.cluster().members();
         let describe = |(id, dispute): (&u64, &Dispute)| {
             let known = members.iter().find(|it| it.id == *id && !it.name.is_empty());
             let name = known.map_or_else(|| format!("member {id:x}"), |it| it.name.clone());

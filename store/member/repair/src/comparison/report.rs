@@ -41,7 +41,7 @@ impl<R: Runtime> Comparison<R> {
         };
         let (fingerprint, theirs) = (state.fingerprint(index), request.fingerprint.map(from_peer));
         let differs = fingerprint.zip(theirs).is_some_and(|(own, theirs)| own.contradicts(theirs));
-        if differs && !replica.is_fenced() {
+        if differs && !replica.fencing().is_fenced() {
             replica.evidence().suspect();
         }
         let applied = state.with_last_applied(|_, last_applied| last_applied.position);
@@ -67,7 +67,7 @@ impl<R: Runtime> Comparison<R> {
             generation: replica.peers().own_generation(),
             sender_generation: state.generation(request.sender),
             is_copy: findings.is_copy,
-            is_fenced: replica.is_fenced(),
+            is_fenced: replica.fencing().is_fenced(),
             term,
             is_leader,
             applied: Some(codec::log_id_to_peer(codec::log_id(applied))),
@@ -107,7 +107,7 @@ impl<R: Runtime> Comparison<R> {
     /// Commits an entry without effect, if this member leads a quorum.
     async fn barrier(&self) -> Option<LogId> {
         let (replica, local) = (&self.member.replica, self.member.replica.leader_ops());
-        replica.present_leader().filter(|leader| *leader == replica.member_id())?;
+        replica.leadership().present_leader().filter(|leader| *leader == replica.member_id())?;
         let committing = async {
             let read = local.read_log_id().await.ok()?;
             let nothing = Command::Lease(LeaseCommand::Checkpoint(Vec::new()));

@@ -100,7 +100,7 @@ impl<R: Runtime> Comparison<R> {
             recipient,
             sender: replica.member_id(),
             process: self.process,
-            is_fenced: replica.is_fenced(),
+            is_fenced: replica.fencing().is_fenced(),
             ..Default::default()
         }
     }
@@ -145,7 +145,7 @@ impl<R: Runtime> Comparison<R> {
         };
         let (this, others): (Vec<_>, Vec<_>) =
             self.known_members().into_iter().partition(|it| it.id == replica.member_id());
-        let leader = this.iter().filter(|it| replica.leader() == Some(it.id));
+        let leader = this.iter().filter(|it| replica.leadership().leader() == Some(it.id));
         let leader_urls: Vec<_> = leader.flat_map(|it| it.peer_urls.clone()).collect();
         let answers = join_all(others.iter().map(|member| {
             let (index, fingerprint) = (applied.index, own.fingerprint.map(report::to_peer));
@@ -176,7 +176,7 @@ impl<R: Runtime> Comparison<R> {
 
     /// A founder that has applied nothing has no member list. Only the leader can tell it that it was replaced.
     fn known_members(&self) -> Vec<Member> {
-        let mut members = self.member.replica.members();
+        let mut members = self.member.replica.cluster().members();
         if members.is_empty() {
             let leader = self.calling_leader.lock().unwrap_or_else(PoisonError::into_inner).clone();
             let member = |(id, node): (u64, MemberNode)| Member {

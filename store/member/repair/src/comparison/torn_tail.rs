@@ -42,8 +42,8 @@ impl<R: Runtime> Comparison<R> {
             return;
         }
         let last = || log.last().map(codec::log_id);
-        replica.set_log_floor(floor.last.filter(|_| last() < floor.last));
-        replica.set_excluded(Exclusion::TornTail, false);
+        replica.fencing().set_log_floor(floor.last.filter(|_| last() < floor.last));
+        replica.fencing().set_excluded(Exclusion::TornTail, false);
         // The log may end in a later term and before the floor's index. Any entry that reaches the floor will do.
         let mut reaching = None;
         while reaching.is_none_or(|index| log.durable() < index) {
@@ -51,7 +51,7 @@ impl<R: Runtime> Comparison<R> {
             let end = last().map(|last| last.index);
             reaching = (last() >= floor.last).then(|| reaching.unwrap_or(end).min(end));
         }
-        replica.set_log_floor(None);
+        replica.fencing().set_log_floor(None);
         let disk = Arc::clone(disk);
         match R::blocking(move || set_aside::torn_tail(&*disk)).await {
             Ok(file) => tracing::info!(file, "no other member misses the log's torn tail"),

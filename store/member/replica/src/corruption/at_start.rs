@@ -52,7 +52,7 @@ impl<R: Runtime> Checker<R> {
 
     #[deprecated(note = "members compare their data all the time; use `Replica::fence`")]
     pub async fn standing(&self, _tasks: &Tasks<R>) -> Standing {
-        match self.replica.fence() {
+        match self.replica.fencing().fence() {
             None => Standing::Confirmed,
             Some(fence) if fence.is_outvoted => Standing::Outvoted,
             Some(_) => Standing::Undecided,

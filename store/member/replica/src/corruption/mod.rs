@@ -23,7 +23,8 @@ impl<R: Runtime> Checker<R> {
     /// Adds this member's hash to those of the other members.
     fn with_own(&self, answer: Option<HashAnswer>, mut peers: Vec<PeerHash>) -> Vec<PeerHash> {
         let member_id = self.replica.member_id();
-        let is_voter = self.replica.members().iter().any(|it| it.id == member_id && !it.is_learner);
+        let is_voter =
+            self.replica.cluster().members().iter().any(|it| it.id == member_id && !it.is_learner);
         assert!(peers.iter().all(|it| it.member_id != member_id), "this member's hash counts once");
         peers.push(PeerHash { member_id, is_voter, answer });
         peers
@@ -32,13 +33,13 @@ impl<R: Runtime> Checker<R> {
     /// Whether a majority of the voters agrees on data that differs from this member's.
     #[deprecated(note = "members compare their data all the time; use `Replica::fence`")]
     pub async fn is_outvoted(&self) -> bool {
-        self.replica.fence().is_some_and(|fence| fence.is_outvoted)
+        self.replica.fencing().fence().is_some_and(|fence| fence.is_outvoted)
     }
 
     /// Whether another member has other data, and no majority shares this member's.
     #[deprecated(note = "members compare their data all the time; use `Replica::fence`")]
     pub async fn is_disputed(&self) -> Option<bool> {
-        Some(self.replica.is_fenced())
+        Some(self.replica.fencing().is_fenced())
     }
 
     /// Compares hashes at the current revision every `interval` while this member is the leader.
@@ -108,7 +109,7 @@ impl<R: Runtime> Checker<R> {
     }
 
     fn leads(&self) -> bool {
-        self.replica.leader() == Some(self.replica.member_id())
+        self.replica.leadership().leader() == Some(self.replica.member_id())
     }
 
     async fn alarm(&self, member: u64, revision: i64) {

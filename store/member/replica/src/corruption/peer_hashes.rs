@@ -26,7 +26,8 @@ impl PeerHash {
 /// The hashes of all other members at `revision`.
 pub(super) async fn peer_hashes<R: Runtime>(replica: &Replica<R>, revision: i64) -> Vec<PeerHash> {
     let limit = replica.config().request_timeout();
-    let others = replica.members().into_iter().filter(|member| member.id != replica.member_id());
+    let others =
+        replica.cluster().members().into_iter().filter(|member| member.id != replica.member_id());
     let asking = others.map(|member| async move {
         let asking = peer_hash(replica, member.id, revision);
         let answer = R::timeout(limit, asking).await.unwrap_or_else(|_elapsed| {

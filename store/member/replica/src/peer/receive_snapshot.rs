@@ -37,7 +37,7 @@ impl<R: Runtime> PeerService<R> {
             .map_err(|_| Status::resource_exhausted("a snapshot is being received already"))?;
         let sender = header.vote.as_ref().map_or(0, |vote| vote.node_id);
         member.replica.peers().note_established(sender);
-        let meters = member.replica.peer_meters().clone();
+        let meters = member.replica.peers().meters().clone();
         let receiving = async {
             let disputes = member.replica.evidence().findings().disputes;
             if disputes.get(&sender).is_some_and(|it| it.conflict > Conflict::Rows) {
@@ -137,8 +137,12 @@ async fn receive<R: Runtime>(
         offset += chunk.data.len() as u64;
         meter.received_bytes.inc_by(chunk.data.len() as u64);
         // A leader repeats a disputed snapshot even when it has lost its quorum.
-        if !member.replica.is_fenced() {
-            member.replica.leader_contact().heard(header.vote.as_ref().map_or(0, |vote| vote.term));
+        if !member.replica.fencing().is_fenced() {
+            member
+                .replica
+                .leadership()
+                .leader_contact()
+                .heard(header.vote.as_ref().map_or(0, |vote| vote.term));
         }
         writer.write(chunk.data).await.map_err(storage_failed)?;
         if chunk.last {

@@ -134,7 +134,7 @@ impl<R: Runtime> PeerService<R> {
     }
 
     pub(super) fn admit(&self, caller: &Caller, envelope: Envelope) -> Result<&Served<R>, Status> {
-        let member = self.member.get().filter(|member| !member.replica.is_excluded());
+        let member = self.member.get().filter(|member| !member.replica.fencing().is_excluded());
         self.admission.admit(member, caller, envelope)
     }
 
@@ -146,7 +146,13 @@ impl<R: Runtime> PeerService<R> {
         request: &impl Message,
     ) -> Result<&Served<R>, Status> {
         let member = self.admit(caller, Envelope::new(cluster_id, recipient, Some(sender)))?;
-        member.replica.peer_meters().of(sender).received_bytes.inc_by(request.encoded_len() as u64);
+        member
+            .replica
+            .peers()
+            .meters()
+            .of(sender)
+            .received_bytes
+            .inc_by(request.encoded_len() as u64);
         Ok(member)
     }
 
@@ -170,7 +176,7 @@ impl<R: Runtime> PeerService<R> {
         let addresses = (request.cluster_id, request.recipient, candidate);
         let member = self.admit_counted(caller, addresses, request)?;
         member.check(request.vote, |receiver| receiver.check_vote(request))?;
-        if request.last_log_id.map(codec::log_id_from_peer) < member.replica.log_floor() {
+        if request.last_log_id.map(codec::log_id_from_peer) < member.replica.fencing().log_floor() {
             let reason = "the candidate lacks entries that this member may have acknowledged";
             return Err(Status::failed_precondition(reason));
         }
@@ -179,7 +185,7 @@ impl<R: Runtime> PeerService<R> {
 
     /// Returns a reply to `sender` and counts its bytes.
     fn reply<T: Message>(&self, sender: u64, reply: T) -> Result<Response<T>, Status> {
-        let meter = self.member()?.replica.peer_meters().of(sender);
+        let meter = self.member()?.replica.peers().meters().of(sender);
         meter.sent_bytes.inc_by(reply.encoded_len() as u64);
         Ok(Response::new(reply))
     }
@@ -215,7 +221,7 @@ impl<R: Runtime> PeerService<R> {
         // The outcome would come from a disputed state. The other commands are needed to settle the dispute.
         let is_for_clients =
             !matches!(command, Command::SetMember(_) | Command::Alarm(_) | Command::Cluster(_));
-        let proposed = match is_for_clients && member.replica.is_fenced() {
+        let proposed = match is_for_clients && member.replica.fencing().is_fenced() {
             true => Err(LeaderError::NotLeader),
             false => member.local.propose(proposal).await,
         };
@@ -242,7 +248,11 @@ impl<R: Runtime> PeerService<R> {
 
 /// For calls that this member answers from its own state, on behalf of the caller's client.
 fn refuse_if_fenced<R: Runtime>(replica: &Replica<R>) -> Result<(), Status> {
-    if replica.is_fenced() { Err(Status::unavailable("the leader is fenced")) } else { Ok(()) }
+    if replica.fencing().is_fenced() {
+        Err(Status::unavailable("the leader is fenced"))
+    } else {
+        Ok(())
+    }
 }
 
 #[tonic::async_trait]
@@ -262,7 +272,8 @@ impl<R: Runtime> Peer for PeerService<R> {
             }
             return Err(starting());
         };
-        let (service, leader_contact) = (self.clone(), member.replica.leader_contact().stream());
+        let (service, leader_contact) =
+            (self.clone(), member.replica.leadership().leader_contact().stream());
         let leader = Arc::new(OnceLock::new());
         let answered = leader.clone();
         let requests = AppendRequests { requests, leader: leader.clone() }.map(move |message| {
@@ -344,7 +355,7 @@ impl<R: Runtime> Peer for PeerService<R> {
             // Members of earlier versions do not send their vote.
             None => local.read_log_id().await,
         };
-        let proof = read.as_ref().ok().filter(|_| !member.replica.is_fenced());
+        let proof = read.as_ref().ok().filter(|_| !member.replica.fencing().is_fenced());
         let proof = proof.and_then(|read| ReadProof::of(member.replica.state(), read.index));
         let (answer, term) = match read {
             Ok(read) => (Answer::Index(read.index), read.leader_id.term),
@@ -426,7 +437,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         // Fails until this member has recovered its state, because only that state shows whether the cluster has
         // started.
         let (replica, caller) = (&self.member()?.replica, Caller::read(request.metadata()));
-        let mut reply = replica.describe(request.into_inner()).await;
+        let mut reply = replica.cluster().describe(request.into_inner()).await;
         // Another cluster may have a member with the id of one that was removed here.
         let own = &replica.state().cluster_history().lineage;
         reply.sender_removed &=
@@ -459,7 +470,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         let envelope = Envelope::new(request.cluster_id, request.recipient, None);
         // A member outside of Raft answers too, because starting members compare their data with its hash.
         let member = self.admission.admit(self.member.get(), &caller, envelope)?;
-        let answer = member.replica.hash_at(request.revision).await;
+        let answer = member.replica.maintenance().hash_at(request.revision).await;
         let answer = answer.map_err(|error| Status::out_of_range(error.to_string()))?;
         Ok(Response::new(peer::HashReply {
             revision: answer.revision,

@@ -167,7 +167,7 @@ impl<R: Runtime> Auth for AuthService<R> {
             let token = self.local_token(&request.name, &request.password).await?;
             let header = header::now(&self.replica);
             return Ok(Response::new(AuthenticateResponse { header, token }));
-        } else if self.replica.is_learner() {
+        } else if self.replica.cluster().is_learner() {
             return Err(Error::NotSupportedForLearner.into());
         }
         let answered = async {

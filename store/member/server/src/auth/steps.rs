@@ -74,7 +74,7 @@ impl<R: Runtime> AuthService<R> {
     ) -> Result<T, Status> {
         self.replica.read_barrier().await.map_err(error_mapping::proposal)?;
         let by = self.by(metadata).await?;
-        let found = self.replica.with_auth(|auth| look(auth, &by));
+        let found = self.replica.auth().with_auth(|auth| look(auth, &by));
         Ok(found.map_err(error_mapping::auth)?)
     }
 
@@ -86,7 +86,7 @@ impl<R: Runtime> AuthService<R> {
 
     /// Checks a password, and returns the auth revision at which it was checked.
     async fn check_password(&self, user: &str, password: &str) -> Result<u64, Error> {
-        let (auth_revision, hash) = self.replica.with_auth(|auth| {
+        let (auth_revision, hash) = self.replica.auth().with_auth(|auth| {
             if !auth.is_enabled() {
                 return Err(Error::AuthNotEnabled);
             }
@@ -111,14 +111,14 @@ impl<R: Runtime> AuthService<R> {
 
     /// Whether a quorum has confirmed that this member's state is current.
     pub(super) async fn reaches_quorum(&self) -> bool {
-        self.replica.present_leader().is_some()
+        self.replica.leadership().present_leader().is_some()
             && matches!(R::timeout(QUORUM_PATIENCE, self.replica.read_barrier()).await, Ok(Ok(())))
     }
 
     pub(super) async fn local_token(&self, user: &str, password: &str) -> Result<String, Error> {
         let auth_revision = self.check_password(user, password).await?;
         tracing::info!(user, "issued a local token, because there is no quorum");
-        Ok(self.replica.local_tokens().issue(user, auth_revision))
+        Ok(self.replica.auth().local_tokens().issue(user, auth_revision))
     }
 
     /// Creates a token. `None` means that users or roles have changed since the password was checked, so the caller
@@ -129,7 +129,7 @@ impl<R: Runtime> AuthService<R> {
         password: &str,
     ) -> Result<Option<Answered>, Status> {
         let auth_revision = self.check_password(user, password).await?;
-        let token = self.replica.tokens().draw();
+        let token = self.replica.auth().tokens().draw();
         let command = AuthCommand::Authenticate {
             user: user.to_owned(),
             auth_revision,
@@ -139,7 +139,8 @@ impl<R: Runtime> AuthService<R> {
         let (index, answer) = asked.await.map_err(error_mapping::proposal)?;
         match answer.outcome {
             Ok(Outcome::Auth(auth_revision)) => {
-                let issued = self.replica.tokens().issued(&token, index, user, auth_revision);
+                let issued =
+                    self.replica.auth().tokens().issued(&token, index, user, auth_revision);
                 let token = issued.map_err(|error| Status::unknown(error.to_string()))?;
                 Ok(Some(Answered { revision: answer.revision, token }))
             }

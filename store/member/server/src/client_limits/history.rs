@@ -21,10 +21,11 @@ impl History {
         written: u64,
     ) -> Result<bool, ReadError> {
         let state = replica.state();
-        let fits = |history: u64| history + written < replica.free_bytes().saturating_sub(written);
+        let fits =
+            |history: u64| history + written < replica.quota().free_bytes().saturating_sub(written);
         // Nothing is read while half of the quota is free. Under NOSPACE, the client must get that error.
         if fits(state.storage().used_bytes())
-            || replica.alarms().iter().any(|it| it.kind == AlarmKind::NoSpace)
+            || replica.maintenance().alarms().iter().any(|it| it.kind == AlarmKind::NoSpace)
         {
             return Ok(true);
         }

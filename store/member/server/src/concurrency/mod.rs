@@ -106,7 +106,7 @@ impl<R: Runtime> Client<R> {
     /// received is awaited, because its key needs a cleanup.
     async fn enter(&self, txn: TxnRequest, gone: &Stop) -> Result<TxnResponse, Status> {
         let cancelled = async {
-            while self.replica.present_leader().is_none() {
+            while self.replica.leadership().present_leader().is_none() {
                 if gone.is_stopped() {
                     return;
                 }

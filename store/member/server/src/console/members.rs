@@ -1,20 +1,32 @@
-//! Reports the lag and latency of all members to the web console. This member collects the figures, because the browser
+//! Reports the lag, latency and metrics of all members to the web console. This member collects the figures, because the browser
 //! may be unable to reach the other members.
 
-use axum::http::{HeaderMap, StatusCode, header};
+use std::collections::BTreeMap;
+
+use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use detcd_api::Error;
+use detcd_api::peer::ConditionRequest;
+use detcd_api::peer::repair_client::RepairClient;
 use detcd_convert as convert;
-use detcd_replica::{MemberProgress, Replica};
+use detcd_replica::{Member, MemberProgress, Replica};
 use detcd_runtime::Runtime;
+use futures_util::future::{join, join_all};
 use serde_json::{Value, json};
 use tonic::metadata::MetadataMap;
 
-use crate::{error_mapping, identity};
+use super::History;
+use crate::monitor::Monitor;
+use crate::peer_metrics::{self, Samples};
+use crate::{error_mapping, identity, metrics};
 
-pub(super) async fn answer<R: Runtime>(replica: &Replica<R>, headers: &HeaderMap) -> Response {
+pub(super) async fn answer<R: Runtime>(
+    replica: &Replica<R>,
+    sources: (&Monitor, &History<R>),
+    headers: &HeaderMap,
+) -> Response {
     let (code, body) = match admit(replica, headers).await {
-        Ok(()) => (StatusCode::OK, cluster_json(replica).await),
+        Ok(()) => (StatusCode::OK, cluster_json(replica, sources).await),
         Err(error) => (StatusCode::UNAUTHORIZED, json!({ "error": error.message() })),
     };
     (code, [(header::CONTENT_TYPE, "application/json")], body.to_string()).into_response()
@@ -27,15 +39,57 @@ async fn admit<R: Runtime>(replica: &Replica<R>, headers: &HeaderMap) -> Result<
     let token = headers.get(header::AUTHORIZATION).map(|it| (header::AUTHORIZATION, it.clone()));
     let metadata = MetadataMap::from_headers(token.into_iter().collect());
     let by = identity::rescuer(replica, &metadata).await?;
-    replica.with_auth(|auth| auth.check_known(&by)).map_err(error_mapping::auth)
+    replica.auth().with_auth(|auth| auth.check_known(&by)).map_err(error_mapping::auth)
 }
 
-async fn cluster_json<R: Runtime>(replica: &Replica<R>) -> Value {
-    let members = detcd_replica::cluster_progress(replica).await;
+/// `None` if the member does not answer within an election timeout, or its release does not share its metrics.
+pub(super) async fn samples_of<R: Runtime>(
+    replica: &Replica<R>,
+    monitor: &Monitor,
+    member: &Member,
+) -> Option<Samples> {
+    if member.id == replica.member_id() {
+        return Some(Samples::of(&metrics::of_state(replica, monitor)));
+    }
+    let limit = replica.config().election_timeout();
+    R::timeout(limit, peer_metrics::fetch(replica, member)).await.ok()?
+}
+
+/// Whether a member waits for a copy of the state; `None` if it does not answer. This also works with releases that
+/// repair themselves but do not share their metrics.
+async fn rejoins<R: Runtime>(replica: &Replica<R>, member: &Member) -> Option<bool> {
+    let asking = async {
+        let channel = peer_metrics::channel(replica, member).await?;
+        let request =
+            ConditionRequest { cluster_id: replica.peers().cluster_id(), recipient: member.id };
+        let mut client = RepairClient::with_origin(channel, Uri::from_static("http://peer"));
+        Some(client.condition(request).await.ok()?.get_ref().token != 0)
+    };
+    if member.id == replica.member_id() {
+        return Some(false);
+    }
+    R::timeout(replica.config().election_timeout(), asking).await.ok()?
+}
+
+async fn cluster_json<R: Runtime>(
+    replica: &Replica<R>,
+    (monitor, history): (&Monitor, &History<R>),
+) -> Value {
+    // All questions run at once, so that a silent member costs only one timeout.
+    let listed = replica.cluster().members();
+    let asking = listed.iter().map(|member| async move {
+        (member.id, join(samples_of(replica, monitor, member), rejoins(replica, member)).await)
+    });
+    let (members, details) = join(detcd_replica::cluster_progress(replica), join_all(asking)).await;
+    let mut details = BTreeMap::from_iter(details);
     let replies = members.iter().filter_map(|member| member.reply);
     let committed = replies.map(|reply| reply.committed_index).max().unwrap_or(0);
-    let members: Value = members.iter().map(|member| member_json(member, committed)).collect();
+    let members: Value = members
+        .iter()
+        .map(|it| member_json(it, details.remove(&it.member.id).unwrap_or_default(), committed))
+        .collect();
     let alarms: Value = replica
+        .maintenance()
         .alarms()
         .into_iter()
         .map(|alarm| json!({ "member": hex(alarm.member), "kind": convert::kind_name(alarm.kind) }))
@@ -44,16 +98,19 @@ async fn cluster_json<R: Runtime>(replica: &Replica<R>) -> Value {
     json!({
         "cluster_id": hex(header.cluster_id),
         "member_id": hex(header.member_id),
-        "leader": replica.present_leader().map(hex),
+        "leader": replica.leadership().present_leader().map(hex),
         "term": header.raft_term,
         "revision": header.revision.to_string(),
         "alarms": alarms,
         "members": members,
+        "unix_time": R::wall_clock().as_secs(),
+        "history": history.json(),
     })
 }
 
 fn member_json(
     MemberProgress { member, round_trip, reply }: &MemberProgress,
+    (samples, rejoins): (Option<Samples>, Option<bool>),
     committed: u64,
 ) -> Value {
     let progress = reply.map(|reply| {
@@ -71,9 +128,11 @@ fn member_json(
         "is_learner": member.is_learner,
         "round_trip_ms": round_trip.map(|time| time.as_secs_f64() * 1e3),
         "progress": progress,
+        "metrics": samples,
+        "rejoins": rejoins,
     })
 }
 
-fn hex(id: u64) -> String {
+pub(super) fn hex(id: u64) -> String {
     format!("{id:x}")
 }

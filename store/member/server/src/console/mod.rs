@@ -4,6 +4,7 @@
 //! static files contain no cluster data, so they are served without authentication.
 
 mod assets;
+mod history;
 mod members;
 
 use axum::http::header::{self, HeaderName};
@@ -15,6 +16,9 @@ use detcd_runtime::Runtime;
 use tonic::body::Body;
 
 use super::http;
+use super::monitor::Monitor;
+
+pub(super) use self::history::History;
 
 const HEADERS: [(HeaderName, &str); 3] = [
     (
@@ -32,7 +36,11 @@ pub(super) fn serves(path: &str) -> bool {
     path == "/console" || path.starts_with("/console/")
 }
 
-pub(super) async fn answer<R: Runtime>(replica: &Replica<R>, request: Parts) -> Response<Body> {
+pub(super) async fn answer<R: Runtime>(
+    replica: &Replica<R>,
+    sources: (&Monitor, &History<R>),
+    request: Parts,
+) -> Response<Body> {
     if !replica.config().enable_console {
         let text = "the console is off; start the member with --enable-console\n";
         return http::refusal(StatusCode::NOT_FOUND, text.to_owned());
@@ -41,7 +49,7 @@ pub(super) async fn answer<R: Runtime>(replica: &Replica<R>, request: Parts) -> 
         _ if request.method != Method::GET => http::only_get(),
         // A relative location also works behind a reverse proxy that adds a path prefix.
         None => Redirect::temporary("console/").into_response(),
-        Some("members") => members::answer(replica, &request.headers).await,
+        Some("members") => members::answer(replica, sources, &request.headers).await,
         Some(name) => match assets::find(name) {
             Some((kind, content)) => ([(header::CONTENT_TYPE, kind)], content).into_response(),
             None => http::not_found().await.into_response(),

@@ -83,7 +83,7 @@ async fn admit<R: Runtime>(replica: &Replica<R>, mut request: Parts) -> Result<(
     auth::certify(&mut request.headers, user.map(|CertificateUser(user)| &**user));
     let by = identity::requester(replica, &MetadataMap::from_headers(request.headers)).await;
     let by = by.map_err(|error| (StatusCode::UNAUTHORIZED, error.to_string()))?;
-    let checked = replica.with_auth(|auth| auth.check_admin(&by));
+    let checked = replica.auth().with_auth(|auth| auth.check_admin(&by));
     checked.map_err(|_| (StatusCode::FORBIDDEN, "the user needs the root role".to_owned()))
 }
 

@@ -81,8 +81,8 @@ impl Members {
     /// Waits for an alarm.
     async fn alarms(&self) -> Vec<Alarm> {
         let replica = self.nodes[0].replica();
-        until("an alarm", async || !replica.alarms().is_empty()).await;
-        replica.alarms()
+        until("an alarm", async || !replica.maintenance().alarms().is_empty()).await;
+        replica.maintenance().alarms()
     }
 }
 

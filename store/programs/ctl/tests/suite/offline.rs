@@ -61,7 +61,7 @@ async fn a_member_starts_from_a_snapshot_of_etcd() {
     assert_eq!(again, format!("data-dir {to:?} not empty or could not be read"));
     let member = start(&to).await;
     member.replica().read_barrier().await.unwrap();
-    let answer = member.replica().hash_at(0).await.unwrap();
+    let answer = member.replica().maintenance().hash_at(0).await.unwrap();
     assert_eq!((answer.hash.hash, answer.hash.span.compact_revision), (95_253_320, 100));
     member.replica().state().with_machine(|machine| {
         assert_eq!(machine.auth().users()["u"].roles, ["r"]);
@@ -103,7 +103,10 @@ async fn the_directory_of_a_crashed_member_is_restored_with_the_writes_in_its_lo
     for (restored, revision) in [(&to, 208), (&to_from_file, 207)] {
         let member = start(restored).await;
         assert_eq!(member.replica().header().revision, revision);
-        assert_eq!(member.replica().hash_at(207).await.unwrap().hash.hash, 95_253_320);
+        assert_eq!(
+            member.replica().maintenance().hash_at(207).await.unwrap().hash.hash,
+            95_253_320
+        );
         detcd_embed::stop(member).await;
     }
 }
@@ -192,7 +195,7 @@ async fn a_stopped_member_is_defragmented() {
     let revision = member.replica().state().with_machine(|machine| machine.revision()).to_string();
     let compact = ["compaction", &revision, "--physical"];
     member::ctl(&endpoint, &compact, &mut |_| ()).await.unwrap();
-    let hash = member.replica().hash_at(0).await.unwrap().hash.hash;
+    let hash = member.replica().maintenance().hash_at(0).await.unwrap().hash.hash;
 
     let used = run(&["defrag", "--data-dir", path, "--timeout", "1ms"]).await.unwrap_err();
     assert!(used.contains("a member uses the data directory"), "{used}");
@@ -220,7 +223,7 @@ async fn a_stopped_member_is_defragmented() {
 
     let member = start(&to).await;
     member.replica().read_barrier().await.unwrap();
-    assert_eq!(member.replica().hash_at(0).await.unwrap().hash.hash, hash);
+    assert_eq!(member.replica().maintenance().hash_at(0).await.unwrap().hash.hash, hash);
     detcd_embed::stop(member).await;
     std::fs::remove_dir_all(&to).unwrap();
     let missing = run(&["defrag", "--data-dir", path]).await.unwrap_err();

@@ -131,7 +131,12 @@ impl Guard {
         let (Loss::Log(_), replica) = (loss, &self.replica) else { return Err(loss.to_string()) };
         let advice = "the database has the applied writes; if no other member serves, restore it \
                       with `detcdutl snapshot restore --skip-hash-check` and the path of state.redb";
-        if replica.members().iter().any(|it| it.id != replica.member_id() && !it.is_learner) {
+        if replica
+            .cluster()
+            .members()
+            .iter()
+            .any(|it| it.id != replica.member_id() && !it.is_learner)
+        {
             if replica.config().force_new_cluster {
                 return Err(format!("{loss}; start the member without --force-new-cluster"));
             }
@@ -146,8 +151,11 @@ impl Guard {
         let durable = replica.state().storage().durable().map(|it| it.position);
         // A learner may have applied any committed entry.
         let status = replica.status();
-        let needed =
-            if replica.members().len() > 1 { status.raft_index } else { status.raft_applied_index };
+        let needed = if replica.cluster().members().len() > 1 {
+            status.raft_index
+        } else {
+            status.raft_applied_index
+        };
         let is_complete = |it: &wal::Position| self.catching_up.is_finished() && it.index >= needed;
         let position = durable.filter(is_complete).ok_or(format!("{loss}; {advice}"))?;
         let owner = wal::Identity {

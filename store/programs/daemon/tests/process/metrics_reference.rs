@@ -41,6 +41,16 @@ async fn scrape_everything(cluster: &Cluster) -> String {
     .await
 }
 
+/// These exist only in states that this cluster does not reach. `store/sessions/detcd/monitoring.t` tests them.
+const RARE: &str = "\
+# HELP detcd_fence_info Why the member is fenced; missing at other times.
+# TYPE detcd_fence_info gauge
+detcd_fence_info{reason=\"\"} 1
+# HELP detcd_repair_info Why the member rejoins; missing at other times.
+# TYPE detcd_repair_info gauge
+detcd_repair_info{reason=\"\"} 1
+";
+
 fn page(scraped: &str) -> String {
     let mut rows = BTreeMap::new();
     for family in scraped.split("# HELP ").skip(1) {
@@ -59,7 +69,9 @@ fn page(scraped: &str) -> String {
         "# Metrics\n\n<!-- Generated. To renew: {RENEW} -->\n\n\
          A member serves these metrics at `/metrics`; see [monitoring](../operate/monitoring.md).\n\
          A metric with labels may be missing until its first event. \
-         `grpc_server_handling_seconds` needs `--metrics=extensive`.\n\n\
+         `grpc_server_handling_seconds` needs `--metrics=extensive`.\n\
+         Until a member has loaded its data, it serves only the metrics about its build, process, memory \
+         and repair, `detcd_starting` and `etcd_server_has_leader`.\n\n\
          | metric | type | labels | meaning |\n|---|---|---|---|\n{}",
         rows.into_values().collect::<String>()
     )
@@ -68,7 +80,7 @@ fn page(scraped: &str) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_page_matches_the_metrics_of_a_cluster() {
     let cluster = cluster_after_snapshot().await;
-    let page = page(&scrape_everything(&cluster).await);
+    let page = page(&(scrape_everything(&cluster).await + RARE));
     if std::env::var_os("DETCD_REGENERATE").is_some() {
         fs::write(PAGE, &page).unwrap();
     }

@@ -87,11 +87,15 @@ async fn check(disk: &TestDisk, files: &Files) {
     replica.read_barrier().await.unwrap();
     let header = replica.header();
     assert_eq!((header.cluster_id, header.member_id), (files.cluster_id, files.member_id));
-    let answer = replica.hash_at(0).await.unwrap();
+    let answer = replica.maintenance().hash_at(0).await.unwrap();
     assert_eq!((answer.revision, answer.hash.span.compact_revision), (files.revision, 12));
     assert_eq!(answer.hash.hash, files.hash);
-    let mut members: Vec<_> =
-        replica.members().into_iter().map(|member| (member.id, member.is_learner)).collect();
+    let mut members: Vec<_> = replica
+        .cluster()
+        .members()
+        .into_iter()
+        .map(|member| (member.id, member.is_learner))
+        .collect();
     members.sort_by_key(|(_, is_learner)| *is_learner);
     assert_eq!(members, [(files.member_id, false), (files.learner, true)]);
     replica.state().with_machine(|machine| {

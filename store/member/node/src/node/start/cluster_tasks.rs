@@ -41,15 +41,15 @@ pub(super) fn spawn<R: Runtime>(
         tasks.until_stop(detcd_repair::serve_rejoins(replica.clone(), raft.clone()));
     }
     let leader = replica.clone();
-    tasks.until_stop(pace_ticks_while(raft.clone(), move || leader.reaches_quorum()));
+    tasks.until_stop(pace_ticks_while(raft.clone(), move || leader.leadership().reaches_quorum()));
     tasks.until_stop(follow_members(raft.clone(), peers));
     let reconfigurer = replica.reconfigurer().clone();
     tasks.until_stop(async move { reconfigurer.run().await });
-    let (versions, versions_dialer) = (replica.clone(), dialer.clone());
-    tasks.until_stop(async move { versions.keep_version(&versions_dialer).await });
+    let (member, versions_dialer) = (replica.clone(), dialer.clone());
+    tasks.until_stop(async move { member.versions().keep_version(&versions_dialer).await });
     if environment.disk.has_log_suffix() {
         let (replica, disk, dialer) = (replica.clone(), environment.disk.clone(), dialer.clone());
-        tasks.until_stop(async move { replica.drop_log_suffix(disk, &dialer).await });
+        tasks.until_stop(async move { replica.versions().drop_log_suffix(disk, &dialer).await });
     }
     tasks.until_stop(notice_removal(replica.clone(), dialer.clone(), removed));
 }
@@ -58,11 +58,12 @@ pub(super) fn spawn<R: Runtime>(
 pub(super) async fn campaign<R: Runtime>(raft: Raft<R>, replica: Replica<R>) {
     let term = || raft.metrics().borrow_watched().current_term;
     let (mut pause, mut known_term) = (CAMPAIGN_PAUSE, term());
-    while replica.leader().is_none() && pause < replica.config().election_timeout() / 2 {
+    while replica.leadership().leader().is_none() && pause < replica.config().election_timeout() / 2
+    {
         let Ok(()) = raft.trigger().elect(true).await else { return };
         R::sleep(pause * (100 + (R::random_u64() % 100) as u32) / 100).await;
         pause += pause / 4;
-        while replica.leader().is_none() && known_term != term() {
+        while replica.leadership().leader().is_none() && known_term != term() {
             known_term = term();
             R::sleep(RESULT_WAIT).await;
         }
@@ -71,7 +72,7 @@ pub(super) async fn campaign<R: Runtime>(raft: Raft<R>, replica: Replica<R>) {
 
 /// Publishes the member's name and client URLs. Retries until this succeeds.
 async fn publish<R: Runtime>(replica: &Replica<R>) {
-    while let Err(error) = replica.publish().await {
+    while let Err(error) = replica.cluster().publish().await {
         tracing::debug!(%error, "publishing name and client URLs failed");
         R::sleep(replica.config().election_timeout() / 10).await;
     }
@@ -119,11 +120,12 @@ async fn notice_removal<R: Runtime>(replica: Replica<R>, dialer: Dialer, removed
     loop {
         R::sleep(patience).await;
         // A removed leader still counts as being in contact, but it loses its quorum.
-        if replica.has_contact() && replica.present_leader().is_some() {
+        if replica.leadership().has_contact() && replica.leadership().present_leader().is_some() {
             continue;
         }
         let request = peer::DescribeRequest { sender: replica.member_id(), linearizable: false };
-        let known = replica.members().into_iter().filter(|member| member.id != request.sender);
+        let known =
+            replica.cluster().members().into_iter().filter(|member| member.id != request.sender);
         let mut others: Vec<Vec<String>> = known.map(|member| member.peer_urls).collect();
         others.extend(replica.config().others());
         for urls in others {
@@ -188,7 +190,7 @@ async fn follow_role<R: Runtime>(raft: Raft<R>, replica: Replica<R>, observer: A
             {
                 tracing::info!("raft.node: {id:x} elected leader {leader:x} at term {term}");
                 last_led = Some((term, leader));
-                replica.count_leader_change();
+                replica.leadership().count_leader_change();
             }
             observer.observe(Observation::Role { term, leader, is_leader, is_candidate });
         }

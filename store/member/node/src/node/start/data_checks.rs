@@ -18,7 +18,7 @@ pub(super) async fn defragment<R: Runtime>(replica: &Replica<R>) {
         tracing::info!(size, in_use, "Skipping defragmentation");
         return;
     }
-    match replica.defragment().await {
+    match replica.maintenance().defragment().await {
         Ok(()) => tracing::info!(size, in_use, "defragmented the database at startup"),
         Err(error) => tracing::warn!(%error, "cannot defragment the database at startup"),
     }
@@ -27,7 +27,7 @@ pub(super) async fn defragment<R: Runtime>(replica: &Replica<R>) {
 /// Fails if the files belong to one member and the flags describe another one. A member may change its name or its
 /// peer URLs, so only flags that fit another member prove a mistake.
 pub(super) fn check_owner<R: Runtime>(replica: &Replica<R>) -> Result<(), StartError> {
-    let (config, members) = (replica.config(), replica.members());
+    let (config, members) = (replica.config(), replica.cluster().members());
     let has_name = |member: &Member| member.name == config.name;
     let has_url = |member: &Member| {
         member.peer_urls.iter().any(|url| config.initial_advertise_peer_urls.contains(url))
@@ -54,7 +54,7 @@ pub(super) async fn check_data<R: Runtime>(
     let Some(difference) = checker.difference().await.map_err(StartError::Failed)? else {
         return Ok(());
     };
-    if !repair::is_enabled(&replica.config()) || replica.members().len() <= 2 {
+    if !repair::is_enabled(&replica.config()) || replica.cluster().members().len() <= 2 {
         return Err(StartError::Failed(difference.message));
     }
     tracing::error!("{}", difference.message);

@@ -10,7 +10,7 @@ use detcd_replica::Replica;
 use detcd_replica::peer::{self, Callers, PeerService, Served};
 use detcd_runtime::Runtime;
 use detcd_runtime::tasks::Tasks;
-use detcd_server::{self as api, ApiRouter};
+use detcd_server::{self as api, ApiRouter, MonitorPages};
 use detcd_tls::Acceptor;
 use detcd_transport::{Server, ServerOptions};
 use detcd_watch::{self as watch, Hub, WatchService};
@@ -72,12 +72,12 @@ pub(super) async fn to_peers<R: Runtime>(
     environment: &Environment,
     ids: (u64, u64),
     is_founding: Arc<AtomicBool>,
-    (served, repairs): (Arc<OnceLock<Served<R>>>, RepairService<R>),
+    (served, repairs, pages): (Arc<OnceLock<Served<R>>>, RepairService<R>, &MonitorPages<R>),
     (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
 ) -> Result<Callers, StartError> {
     let service = PeerService::new(ids, is_founding, served);
     let callers = service.callers();
-    let handler = repairs.beside(peer::handler::<R>(service));
+    let handler = pages.for_peers(ids, repairs.beside(peer::handler::<R>(service)));
     let options = ServerOptions {
         connections_max: side_connections_max(environment),
         // Keep-alive pings detect a peer that died while it sent a snapshot, so that the partial snapshot is freed.
@@ -90,20 +90,20 @@ pub(super) async fn to_peers<R: Runtime>(
     Ok(callers)
 }
 
-/// Serves `--listen-metrics-urls`. Until the returned pages are set, it answers only health probes.
+/// Serves `--listen-metrics-urls`.
 pub(super) async fn to_monitors<R: Runtime>(
     config: &Config,
     environment: &Environment,
+    pages: &MonitorPages<R>,
     (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
-) -> Result<Arc<OnceLock<ApiRouter<R>>>, StartError> {
-    let pages = Arc::<OnceLock<ApiRouter<R>>>::default();
+) -> Result<(), StartError> {
     let options = ServerOptions {
         connections_max: side_connections_max(environment),
         ..ServerOptions::default()
     };
-    let (urls, handler) = (&config.listen_metrics_urls, api::until_started(pages.clone()));
+    let (urls, handler) = (&config.listen_metrics_urls, pages.handler());
     listen::<R>(environment, urls, both(Server::new(handler, options), tls), tasks).await?;
-    Ok(pages)
+    Ok(())
 }
 
 /// Serves the client URLs. `tasks` must be the task group for clients, because shutdown stops that group first.

@@ -25,13 +25,13 @@ use detcd_raft::network::Links;
 use detcd_raft::observer::Observer;
 use detcd_raft::peers::Peers;
 use detcd_raft::{self as raft, Raft};
-use detcd_repair::{self as repair, Comparison, ComparisonParts, RepairService};
+use detcd_repair::{self as repair, Comparison, ComparisonParts, RejoinProgress, RepairService};
 use detcd_replica::peer::{Callers, Served};
 use detcd_replica::{Member, Replica};
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use detcd_runtime::tasks::Tasks;
-use detcd_server as api;
+use detcd_server::{self as api, MonitorPages};
 use detcd_state::{LoadedIndex, State, StateHistory};
 use detcd_storage::Storage;
 use detcd_telemetry::meter::Meter;
@@ -69,18 +69,19 @@ pub fn start_with_index<R: Runtime>(
     Box::pin(async move {
         config.validate().map_err(StartError::Config)?;
         let environment = Environment { disk: repair::reclaiming(environment.disk), ..environment };
-        let mut has_rejoined = false;
+        let (mut has_rejoined, progress) = (false, RejoinProgress::default());
         loop {
-            has_rejoined |= rejoin::if_marked::<R>(&config, &environment).await?;
+            has_rejoined |= rejoin::if_marked::<R>(&config, &environment, &progress).await?;
             let mut opened = Opened::<R> { has_rejoined, index: index.take(), ..Opened::default() };
-            let error =
-                match Box::pin(bring_up(config.clone(), environment.clone(), &mut opened)).await {
-                    Ok(node) => return Ok(node),
-                    Err(error) => error,
-                };
+            let starting = bring_up(config.clone(), environment.clone(), &progress, &mut opened);
+            let error = match Box::pin(starting).await {
+                Ok(node) => return Ok(node),
+                Err(error) => error,
+            };
             let is_damaged = opened.is_damaged();
             opened.abandon().await;
-            has_rejoined |= rejoin::after::<R>(error, is_damaged, &config, &environment).await?;
+            has_rejoined |=
+                rejoin::after::<R>(error, is_damaged, &config, &environment, &progress).await?;
         }
     })
 }
@@ -169,15 +170,17 @@ async fn open_comparison<R: Runtime>(
 async fn bring_up<R: Runtime>(
     config: Config,
     environment: Environment,
+    progress: &RejoinProgress,
     opened: &mut Opened<R>,
 ) -> Result<Node<R>, StartError> {
     let secured = tls::load::<R>(&config, &environment).await?;
     let (dialer, tasks, clients) = (&secured.dialer, opened.tasks.clone(), opened.clients.clone());
     let to_clients = (secured.clients.as_ref(), &clients);
-    let monitors = listen::to_monitors(&config, &environment, to_clients).await?;
+    let monitors = MonitorPages::new(&[progress]);
+    listen::to_monitors(&config, &environment, &monitors, to_clients).await?;
     let served: Arc<OnceLock<Served<R>>> = Arc::default();
     let (founding, (callers, repairs), recovered) =
-        open_data(&config, (&environment, &secured), served.clone(), opened).await?;
+        open_data(&config, (&environment, &secured), (served.clone(), &monitors), opened).await?;
     let (ids, is_hurried) = (founding.ids(), opened.index.is_some());
     let parts = assemble(&config, (&environment, dialer), ids, recovered, opened).await?;
     let Parts { raft, memberships, local, lessor, state, hub, tokens, peers, removed, log } = parts;
@@ -210,9 +213,9 @@ async fn bring_up<R: Runtime>(
         Served { raft: raft.clone(), local, replica: replica.clone(), lessor: lessor.clone() };
     assert!(served.set(member).is_ok(), "a member starts once");
     repairs.report_from(comparison.clone());
-    let meters: [&dyn Meter; 2] = [log.meter(), &hub];
-    let pages =
-        monitors.get_or_init(|| api::pages(replica.clone(), &meters, environment.observer.clone()));
+    let meters: [&dyn Meter; 3] = [log.meter(), &hub, progress];
+    let pages = api::pages(replica.clone(), &meters, environment.observer.clone());
+    monitors.serve(pages.clone());
     cluster_tasks::spawn(&tasks, &replica, &raft, &environment, (peers, dialer), removed.clone());
     comparison.spawn(&tasks);
     log_limit::spawn(&tasks, &raft, &log, &config);
@@ -224,8 +227,9 @@ async fn bring_up<R: Runtime>(
     if !is_hurried {
         data_checks::defragment(&replica).await;
     }
-    let answering = (pages.clone(), &replica);
-    let clients = listen::to_clients(&config, &environment, answering, &hub, to_clients).await?;
+    progress.end();
+    let clients =
+        listen::to_clients(&config, &environment, (pages, &replica), &hub, to_clients).await?;
     data_tasks::spawn(&tasks, &replica, &raft, lessor, state);
     let (log, storage, applier_finished) = opened.hand_over();
     let (credentials, disk) = (secured.credentials, environment.disk);
@@ -249,14 +253,15 @@ async fn bring_up<R: Runtime>(
 async fn open_data<'a, R: Runtime>(
     config: &'a Config,
     (environment, secured): (&'a Environment, &'a tls::MemberTls),
-    served: Arc<OnceLock<Served<R>>>,
+    (served, monitors): (Arc<OnceLock<Served<R>>>, &MonitorPages<R>),
     opened: &mut Opened<R>,
 ) -> Result<(Founding<'a>, (Callers, RepairService<R>), Recovered<R>), StartError> {
     let origin = identify::<R>(config, environment, &secured.dialer).await?;
     let mut founding = Founding::new(config, environment, &secured.dialer, origin);
     let (ids, is_founding) = (founding.ids(), founding.flag());
     let repairs = RepairService::new(ids, served.clone()).of_founder(is_founding.clone());
-    let (services, serving) = ((served, repairs.clone()), (secured.peers.as_ref(), &opened.tasks));
+    let (services, serving) =
+        ((served, repairs.clone(), monitors), (secured.peers.as_ref(), &opened.tasks));
     let callers =
         listen::to_peers::<R>(config, environment, ids, is_founding, services, serving).await?;
     // A member without data first asks its peers whether it may start. Nothing is written before this check, so the
@@ -282,11 +287,12 @@ async fn until_known<R: Runtime>(
     removed: &Stop,
     (raft, log, comparison): (&Raft<R>, &wal::Log<R>, &Comparison<R>),
 ) -> Result<(), StartError> {
-    let is_known = || replica.is_founded() && (!is_new || replica.is_published());
+    let is_known =
+        || replica.cluster().is_founded() && (!is_new || replica.cluster().is_published());
     let is_unnamed = |member: &Member| member.id == replica.member_id() && member.name.is_empty();
     let is_restored = replica.state().cluster_history().lineage.began_with_data()
-        && replica.members().iter().any(is_unnamed)
-        && replica.members().len() > 1;
+        && replica.cluster().members().iter().any(is_unnamed)
+        && replica.cluster().members().len() > 1;
     let known = async {
         if is_restored {
             R::select2(Box::pin(comparison.compared()), Box::pin(removed.stopped())).await;

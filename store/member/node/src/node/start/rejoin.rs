@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use detcd_config::Config;
 use detcd_membership::bootstrap::{self, BootstrapError};
-use detcd_repair::{self as repair, Marker, Outcome, Rejoin, RepairService, Stage};
+use detcd_repair::{self as repair, Marker, Outcome, Rejoin, RejoinProgress, RepairService, Stage};
 use detcd_runtime::Runtime;
 use detcd_runtime::tasks::Tasks;
+use detcd_server::MonitorPages;
 use detcd_storage::{self as storage, Storage};
 use detcd_wal as wal;
 
@@ -17,12 +18,18 @@ use crate::node::{Environment, StartError};
 pub(super) async fn if_marked<R: Runtime>(
     config: &Config,
     environment: &Environment,
+    progress: &RejoinProgress,
 ) -> Result<bool, StartError> {
     if let Some(marker) = Marker::read::<R>(&environment.disk).await.map_err(failed)? {
         let may_retry = marker.stage == Stage::Suspected;
         if repair::is_enabled(config) {
             tracing::warn!(file = marker.name(), "waiting for the leader to repair this member");
-            match wait::<R>(marker.ids, may_retry, config, environment).await? {
+            progress.begin(match marker.stage {
+                Stage::Suspected => "the member has found damaged data",
+                Stage::Condemned => "the member's data is outvoted or unusable",
+                Stage::Copying => "an earlier repair was interrupted",
+            });
+            match wait::<R>(marker.ids, may_retry, config, environment, progress).await? {
                 Outcome::Rejoined => return Ok(true),
                 Outcome::Removed => return Err(BootstrapError::Removed.into()),
                 Outcome::Retry | Outcome::Impossible => {}
@@ -47,6 +54,7 @@ pub(super) async fn after<R: Runtime>(
     is_damaged: bool,
     config: &Config,
     environment: &Environment,
+    progress: &RejoinProgress,
 ) -> Result<bool, StartError> {
     if !repair::is_enabled(config) {
         return Err(error);
@@ -67,13 +75,14 @@ pub(super) async fn after<R: Runtime>(
         _ => error.to_string(),
     };
     tracing::warn!(reason, "waiting for the leader to repair this member");
+    progress.begin(&reason);
     // A failed read may succeed later, and a member with the rows of a damaged block may return.
     let may_retry = is_damaged
         || matches!(
             error,
             StartError::Log(wal::Error::Io { .. }) | StartError::Storage(storage::Error::Io { .. })
         );
-    match wait::<R>(ids, may_retry, config, environment).await? {
+    match wait::<R>(ids, may_retry, config, environment, progress).await? {
         Outcome::Rejoined => Ok(true),
         Outcome::Retry => Ok(false),
         Outcome::Impossible => Err(error),
@@ -120,13 +129,16 @@ async fn wait<R: Runtime>(
     may_retry: bool,
     config: &Config,
     environment: &Environment,
+    progress: &RejoinProgress,
 ) -> Result<Outcome, StartError> {
     let (secured, tasks) = (tls::load::<R>(config, environment).await?, Tasks::<R>::default());
     let waiting = async {
-        listen::to_monitors(config, environment, (secured.clients.as_ref(), &tasks)).await?;
-        let service = RepairService::new(ids, Arc::default());
+        let pages = MonitorPages::new(&[progress]);
+        listen::to_monitors(config, environment, &pages, (secured.clients.as_ref(), &tasks))
+            .await?;
+        let service = RepairService::new(ids, Arc::default()).with_progress(progress.clone());
         let (services, serving) =
-            ((Arc::default(), service.clone()), (secured.peers.as_ref(), &tasks));
+            ((Arc::default(), service.clone(), &pages), (secured.peers.as_ref(), &tasks));
         let callers =
             listen::to_peers(config, environment, ids, Arc::default(), services, serving).await?;
         let disk = &environment.disk;

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use super::facts::Facts;
-use super::programs::{MIXED_ADVICE, is_mixed};
+use super::programs::{MIXED_ADVICE, Program, is_mixed};
 use super::report::Check;
+use crate::metrics::label;
 use crate::print::readable::counted;
-use crate::survey::{HIDDEN_MEMBERS, MemberView};
+use crate::survey::{HIDDEN_MEMBERS, MemberState, MemberView};
 
 /// A member with more unapplied entries than this gets a warning. etcd starts to refuse writes at 5000.
 const LAG_MAX: u64 = 1000;
@@ -147,8 +148,11 @@ pub(super) fn lag(facts: &Facts) -> Check {
 pub(super) fn versions(facts: &Facts) -> Check {
     let mut check = facts.check("versions");
     let versions: BTreeSet<&str> = facts.readings().map(|(_, it)| &*it.status.version).collect();
-    if versions.len() > 1 {
-        let each = facts.readings().map(|(name, it)| format!("{name} runs {}", it.status.version));
+    let releases: BTreeSet<String> = facts.readings().filter_map(|(_, it)| release(it)).collect();
+    if versions.len() > 1 || releases.len() > 1 {
+        let each = facts.readings().map(|(name, it)| {
+            format!("{name} runs {}", with_release(&it.status.version, release(it).as_ref()))
+        });
         let advice = "Finish the upgrade. Only members of the same program, etcd or detcd, can be \
                       upgraded one at a time.";
         check.warn(each.collect::<Vec<_>>().join(", "), unless_mixed(facts, advice));
@@ -160,5 +164,21 @@ pub(super) fn versions(facts: &Facts) -> Check {
         let text = format!("a downgrade to {} is in progress", downgrade.target_version);
         check.warn(text, "Finish it, or run `detcdctl downgrade cancel`.");
     }
-    check.or_ok(format!("all report {}", versions.first().unwrap_or(&"")))
+    let version = with_release(versions.first().unwrap_or(&""), releases.first());
+    check.or_ok(format!("all report {version}"))
+}
+
+/// `None` for etcd, and for a member whose metrics are out of reach.
+fn release(reading: &MemberState) -> Option<String> {
+    Program::of(reading).filter(|program| *program == Program::Detcd)?;
+    Some(match reading.metrics.as_ref().ok()?.series("detcd_build_info").next() {
+        Some((labels, _)) => {
+            format!("detcd {}, commit {}", label(labels, "version")?, label(labels, "commit")?)
+        }
+        None => "detcd before 0.4.0".to_owned(),
+    })
+}
+
+fn with_release(version: &str, release: Option<&String>) -> String {
+    release.map_or_else(|| version.to_owned(), |release| format!("{version} ({release})"))
 }

@@ -85,6 +85,12 @@ fn problems_of_consensus_are_found() {
     });
     finds(&["Warn lag: m1 is 1001"], |it| first(it).lag = 1001);
     finds(&["Warn versions: m1 runs 3.6.1"], |it| first(it).status.version = "3.6.1".into());
+    let upgraded =
+        "Warn versions: m1 runs 3.7.0 (detcd 0.4.0, commit abc), m2 runs 3.7.0 (detcd before";
+    finds(&[upgraded], |it| {
+        let metrics = first(it).metrics.as_mut().unwrap();
+        metrics.0 += r#"detcd_build_info{commit="abc",version="0.4.0"} 1"#;
+    });
 }
 
 #[test]
