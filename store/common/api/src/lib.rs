@@ -1,5 +1,16 @@
 //! The etcd v3 API: messages, services, error table, and a client for any gRPC channel.
 //!
+//! ```
+//! use detcd_api::Error;
+//! use detcd_api::etcdserverpb::RangeRequest;
+//!
+//! let request = RangeRequest { limit: 10, ..RangeRequest::between("a", "b") };
+//! assert_eq!(request.range_end, "b");
+//!
+//! let status = tonic::Status::unavailable("etcdserver: no leader");
+//! assert_eq!(Error::from_status(&status), Some(Error::NoLeader));
+//! ```
+//!
 //! The `.proto` files in `proto/` were written for this project. Their names and numbers are etcd's, because they are
 //! the wire contract. Servers and clients share this package, so it contains no request handling and no transport.
 //!

@@ -1,21 +1,31 @@
-//! Starts and stops a member on tokio, and connects to members.
-//!
-//! These wrappers are not generic, so the member's code is monomorphized once here instead of in every dependent
-//! binary.
+#![doc = include_str!("../../../../docs/start/embedding.md")]
+
+// These wrappers are not generic, so the member's code is compiled once here instead of in every dependent binary.
+
+mod directory;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use detcd_api::Client;
-use detcd_node::config::Config;
 use detcd_node::grpc::{self, Channel, ChannelError, KeepAlive};
-use detcd_node::node::{self, Environment, Node, StartError};
+use detcd_node::node::{self, Node};
 use detcd_node::observer::NoObserver;
 use detcd_node::runtime::Disk;
 use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
 use detcd_node::state::LoadedIndex;
 use futures_util::future::BoxFuture;
 
+pub use detcd_node::config::{self, Config};
+pub use detcd_node::node::{Ending, Environment, StartError};
+
+pub use self::directory::{OpenError, start_in};
+
+#[cfg(doctest)]
+#[doc = include_str!("../../../../docs/start/libraries.md")]
+struct Manual;
+
+/// A running member.
 pub type Member = Node<TokioRuntime>;
 
 const PING_TIME: Duration = Duration::from_secs(60);
