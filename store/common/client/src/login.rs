@@ -8,9 +8,9 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Response};
 use http_body_util::{BodyExt as _, Full};
 use tokio::sync::Mutex;
-use tonic::Status;
 use tonic::body::Body;
 use tonic::metadata::MetadataMap;
+use tonic::{Code, Status};
 
 use crate::Channel;
 
@@ -19,11 +19,12 @@ const TOKEN: HeaderName = HeaderName::from_static("token");
 const ATTEMPTS_MAX: usize = 10;
 
 /// The calls that stream requests or responses. A member may refuse their token in the middle of the stream.
-const STREAMS: [&str; 5] = [
+const STREAMS: [&str; 6] = [
     "/etcdserverpb.KV/RangeStream",
     "/etcdserverpb.Lease/LeaseKeepAlive",
     "/etcdserverpb.Maintenance/Snapshot",
     "/etcdserverpb.Watch/Watch",
+    "/grpc.health.v1.Health/Watch",
     "/v3electionpb.Election/Observe",
 ];
 
@@ -46,18 +47,28 @@ impl Login {
         let (head, body) = request.into_parts();
         if STREAMS.contains(&head.uri.path()) {
             let token = self.checked_token().await?;
-            return self.send_once(head, body, &token).await;
+            let (mut head, body) = self.send_once(head, body, &token).await?.into_parts();
+            invite_retry(&mut head.headers);
+            let body = body.map_frame(|mut frame| {
+                if let Some(trailers) = frame.trailers_mut() {
+                    invite_retry(trailers);
+                }
+                frame
+            });
+            return Ok(Response::from_parts(head, Body::new(body)));
         }
         let message = body.collect().await?.to_bytes();
         let mut refused = None;
         for _ in 0..ATTEMPTS_MAX {
             let token = self.token(refused).await?;
             let body = Body::new(Full::new(message.clone()));
-            let response = self.send_once(head.clone(), body, &token).await?;
-            // A request with a refused token has had no effect, so even a write can be sent again.
-            if !Status::from_header_map(response.headers()).is_some_and(|it| needs_login(&it)) {
-                return Ok(response);
+            let (reply, body) = self.send_once(head.clone(), body, &token).await?.into_parts();
+            let body = body.collect().await?;
+            // Over TLS, etcd sends even an immediate status in trailers.
+            if !refuses_token(body.trailers().unwrap_or(&reply.headers)) {
+                return Ok(Response::from_parts(reply, Body::new(body)));
             }
+            // The request has had no effect, so even a write can be sent again.
             refused = Some(token);
         }
         Err(Error::InvalidAuthToken.into())
@@ -74,7 +85,8 @@ impl Login {
         *request.metadata_mut() = MetadataMap::from_headers(headers);
         match self.channel.client().kv().range(request).await {
             Err(status) if needs_login(&status) => self.token(Some(token)).await,
-            // The user may lack the permission for that key. Other errors also strike the stream.
+            Err(status) if status.code() == Code::Unavailable => Err(status),
+            // The user may lack the permission for that key.
             _ => Ok(token),
         }
     }
@@ -115,4 +127,65 @@ fn needs_login(status: &Status) -> bool {
         Error::from_status(status),
         Some(Error::InvalidAuthToken | Error::AuthOldRevision | Error::UserEmpty)
     )
+}
+
+fn refuses_token(headers: &HeaderMap) -> bool {
+    Status::from_header_map(headers).is_some_and(|status| needs_login(&status))
+}
+
+/// A stream cannot change its token. Callers open a new stream after `Unavailable`, and that one gets a valid token.
+fn invite_retry(headers: &mut HeaderMap) {
+    if refuses_token(headers) {
+        _ = Status::unavailable("the token of the stream has expired").add_header(headers);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::ready;
+    use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
+
+    use bytes::Bytes;
+    use detcd_api::etcdserverpb::{LeaseKeepAliveRequest, PutRequest};
+
+    use super::*;
+    use crate::Client;
+
+    fn response(message: &[u8], status: &Status) -> Response<Body> {
+        let mut trailers = HeaderMap::new();
+        status.add_header(&mut trailers).unwrap();
+        let body = Full::new(Bytes::copy_from_slice(message));
+        Response::new(Body::new(body.with_trailers(ready(Some(Ok(trailers))))))
+    }
+
+    /// The server sends each status in trailers. It refuses the token of the first login, and of every stream.
+    fn client() -> Client {
+        let logins = AtomicU8::new(0);
+        let server = Channel::tcp(["unused:1"]).unwrap().with_relay(move |request| {
+            let is_stream = STREAMS.contains(&request.uri().path());
+            Box::pin(ready(match request.headers().get(TOKEN) {
+                None => {
+                    let token = b'1' + logins.fetch_add(1, Relaxed);
+                    response(&[0, 0, 0, 0, 3, 0x12, 1, token], &Status::ok(""))
+                }
+                Some(token) if token == "1" || is_stream => {
+                    response(&[], &Error::InvalidAuthToken.into())
+                }
+                Some(_) => response(&[0; 5], &Status::ok("")),
+            }))
+        });
+        server.with_login("user", "password").client()
+    }
+
+    #[tokio::test]
+    async fn a_refusal_in_trailers_leads_to_another_login() {
+        client().kv().put(PutRequest::new("key", "value")).await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_stream_with_a_refused_token_ends_as_unavailable() {
+        let requests = tokio_stream::once(LeaseKeepAliveRequest { id: 1 });
+        let mut responses = client().lease().lease_keep_alive(requests).await.unwrap().into_inner();
+        assert_eq!(responses.message().await.unwrap_err().code(), Code::Unavailable);
+    }
 }
