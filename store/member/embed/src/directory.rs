@@ -8,6 +8,7 @@ use detcd_node::runtime::tokio::{MemberFolders, ReadOnlyDirectory, TokioRuntime}
 use detcd_node::runtime::{Disk, Runtime as _};
 use detcd_node::takeover::{self, Folders};
 
+use crate::directory_checks::{check_log, check_undo};
 use crate::{Config, Member, StartError, start_on};
 
 /// Why [`start_in`] failed.
@@ -33,13 +34,19 @@ pub async fn start_in(config: Config, data_dir: impl AsRef<Path>) -> Result<Memb
 }
 
 fn open(member: &Path) -> io::Result<Arc<dyn Disk>> {
+    let wal_dir = MemberFolders::recorded_log_place(member);
+    let folders = MemberFolders::find(member, wal_dir.as_deref())?;
+    check_undo(&folders)?;
     let folder = |name| Arc::new(ReadOnlyDirectory::new(&member.join(name)));
     // The member would otherwise begin with an empty store.
-    if takeover::has_data(&Folders { snap: folder("snap"), wal: folder("wal") })? {
+    if takeover::has_data(&Folders { snap: folder("snap"), wal: folder("wal") })?
+        || takeover::is_staged(&ReadOnlyDirectory::new(&folders.database))?
+    {
         return Err(io::Error::other(
             "it has data of etcd; start `detcd` on it once to convert it",
         ));
     }
-    let wal_dir = MemberFolders::recorded_log_place(member);
-    Ok(MemberFolders::find(member, wal_dir.as_deref())?.lock()?.disk())
+    let disk = folders.lock()?.disk();
+    check_log(&*disk, &folders, wal_dir.as_deref())?;
+    Ok(disk)
 }

@@ -3,6 +3,8 @@
 // These wrappers are not generic, so the member's code is compiled once here instead of in every dependent binary.
 
 mod directory;
+#[doc(hidden)]
+pub mod directory_checks;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -58,12 +58,20 @@ async fn a_member_keeps_its_data_and_locks_its_directory() {
 }
 
 #[tokio::test]
-async fn data_of_etcd_is_not_mistaken_for_an_empty_directory() {
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::create_dir_all(folder.path().join("member/snap")).unwrap();
-    std::fs::write(folder.path().join("member/snap/db"), "pages").unwrap();
-    let error = start_in(on_free_ports(), folder.path()).await.err().unwrap();
-    assert!(error.to_string().contains("data of etcd"), "{error}");
+async fn a_directory_with_other_data_is_not_mistaken_for_an_empty_one() {
+    for (file, reason) in [
+        ("snap/db", "data of etcd"),
+        ("takeover", "data of etcd"),
+        ("undo", "was interrupted"),
+        ("state.redb", "log is missing"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("member").join(file);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, "data").unwrap();
+        let error = start_in(on_free_ports(), folder.path()).await.err().unwrap();
+        assert!(error.to_string().contains(reason), "{file}: {error}");
+    }
 }
 
 #[tokio::test]

@@ -10,10 +10,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
+use detcd_embed::directory_checks::{check_log, check_undo};
 use detcd_node::config::Config;
-use detcd_node::runtime::tokio::{LockedFolders, MemberFolders, ReadOnlyDirectory, TokioRuntime};
+use detcd_node::runtime::tokio::{LockedFolders, MemberFolders, TokioRuntime};
 use detcd_node::runtime::{Disk, Runtime as _};
-use detcd_node::{repair, storage, wal};
 use tokio::time::Instant;
 
 use crate::settings::Settings;
@@ -81,12 +81,9 @@ impl DataDir {
         config: &Config,
     ) -> Result<(), String> {
         let folders = self.folders().map_err(|error| self.cannot_use(&error))?;
-        if folders.database.join(undo::MARKER).exists() {
-            let problem = io::Error::other("`detcd takeover undo` was interrupted; run it again");
-            return Err(self.cannot_use(&problem));
-        }
+        check_undo(&folders).map_err(|error| self.cannot_use(&error))?;
         from_etcd::take_over(self, disk, config).await?;
-        self.check_log(&**disk, &folders).map_err(|error| self.cannot_use(&error))
+        check_log(&**disk, &folders, self.wal.as_deref()).map_err(|error| self.cannot_use(&error))
     }
 
     fn cannot_use(&self, error: &io::Error) -> String {
@@ -131,39 +128,6 @@ impl DataDir {
     async fn try_open(self) -> io::Result<LockedFolders> {
         TokioRuntime::blocking(move || self.folders()?.lock()).await
     }
-
-    /// Fails if there is a database but no write-ahead log, or if the log is in the wrong
-    /// directory. The member would otherwise start as a new member.
-    fn check_log(&self, disk: &dyn Disk, folders: &MemberFolders) -> io::Result<()> {
-        let names = disk.list()?;
-        let has_log = names.iter().any(|name| wal::is_segment(name));
-        let has_database = names.iter().any(|name| name == storage::STATE_FILE);
-        let is_rejoining = names.iter().any(|name| repair::Marker::parse(name).is_some());
-        let usual = MemberFolders::find(&folders.member, None).map_or(self.member(), |it| it.log);
-        let if_lost =
-            "if the log is lost and a quorum of other members runs, move the data directory away";
-        let problem = match &self.wal {
-            Some(wal) if folders.has_outside_log() && has_log_files(&usual) => format!(
-                "the log lies in {}, not in {}: start without --wal-dir, or first move the files \
-                 wal-* there",
-                usual.display(),
-                wal.display()
-            ),
-            _ if has_log || !has_database || is_rejoining => return Ok(()),
-            Some(wal) => {
-                format!("its log is not in {}: correct --wal-dir; {if_lost}", wal.display())
-            }
-            None => format!(
-                "its log is missing: if the member was started with --wal-dir, set it again; {if_lost}"
-            ),
-        };
-        Err(io::Error::other(problem))
-    }
-}
-
-fn has_log_files(directory: &Path) -> bool {
-    let names = ReadOnlyDirectory::new(directory).list().unwrap_or_default();
-    names.iter().any(|name| wal::is_segment(name))
 }
 
 /// Warns if the directory does not have the mode [`PRIVATE`], as etcd does. The mode is the user's choice, so it is not

@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use detcd_embed::directory_checks::UNDO_MARKER;
 use detcd_node::runtime::Disk;
 use detcd_node::runtime::tokio::{ReadOnlyDirectory, TokioRuntime};
 use detcd_node::takeover::{self, Folders};
@@ -12,9 +13,6 @@ use detcd_node::wal;
 
 use super::DataDir;
 use super::etcd_folders::{self, OLD, SNAP, WAL};
-
-/// Exists while detcd's files are being removed. An interrupted undo must be repeated.
-pub(super) const MARKER: &str = "undo";
 
 impl DataDir {
     pub(crate) async fn undo_takeover(&self) -> Result<(), String> {
@@ -25,7 +23,7 @@ impl DataDir {
 
     async fn undo(&self, member: &Path) -> io::Result<()> {
         let own = self.folders()?;
-        let is_begun = own.database.join(MARKER).exists();
+        let is_begun = own.database.join(UNDO_MARKER).exists();
         let is_interrupted = takeover::is_staged(&ReadOnlyDirectory::new(&own.database))?;
         if !is_begun && !is_interrupted && etcd_folders::with_old_database(member).is_none() {
             return Err(io::Error::other(format!("etcd's files are not in its folder {OLD}")));
@@ -39,7 +37,7 @@ impl DataDir {
         if !is_begun && !is_interrupted {
             self.refuse_changes(disk.clone(), member).await?;
         }
-        File::create(own.database.join(MARKER))?;
+        File::create(own.database.join(UNDO_MARKER))?;
         disk.sync_dir()?;
         if is_interrupted {
             takeover::conclude(&*disk)?;
@@ -50,7 +48,7 @@ impl DataDir {
         }
         disk.sync_dir()?;
         etcd_folders::bring_back(member)?;
-        disk.remove(MARKER)?;
+        disk.remove(UNDO_MARKER)?;
         own.abandon();
         disk.sync_dir()
     }
