@@ -7,8 +7,9 @@ permissions:
   contents: read
 jobs:
   nightly:
-    # GitHub's own runners stop a job after six hours. Name a runner of yours in this variable.
-    runs-on: ${{ vars.NIGHTLY_RUNNER || 'ubuntu-24.04' }}
+    # GitHub's standard runners lack the time and the disk.
+    if: vars.NIGHTLY_RUNNER != ''
+    runs-on: ${{ vars.NIGHTLY_RUNNER }}
     timeout-minutes: 1200
     container:
       image: rust:1.95-bookworm

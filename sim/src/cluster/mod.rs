@@ -38,6 +38,9 @@ pub use membership::Newcomer;
 pub use observed::{DiskFinding, Observed, Record, Status};
 pub use tls::{CERTIFICATE_USER, proxy_tls_flags};
 
+#[deprecated(note = "use `DiskFinding`")]
+pub type Witness = DiskFinding;
+
 #[derive(Debug, Clone)]
 pub struct ClusterConfig {
     pub members: usize,

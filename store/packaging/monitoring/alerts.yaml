@@ -103,7 +103,7 @@ groups:
     for: 1h
     labels: {severity: warning}
     annotations:
-      summary: "Nobody has saved a snapshot of {{ $labels.job }} for over a day."
+      summary: "Nobody has saved a snapshot of {{ $labels.job }} for over a day, or ever."
       runbook_url: file:///usr/share/doc/detcd/operate/alerts.md#detcdbackuptooold
   - alert: DetcdBackupUnusable
     # These metrics come from `detcd backup verify --metrics-file`.

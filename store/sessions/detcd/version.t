@@ -1,7 +1,7 @@
 Every program names detcd's release and commit, and so do the log, the metrics and `doctor`.
 
   $ release=$(etcd --version | tail -1 | cut -d' ' -f2-) && echo "$release"
-  \d+\.\d+\.\d+ \(commit \w+\) (re)
+  \d+\.\d+\.\d+ \(commit [0-9a-f]{9,}\) (re)
   $ version=${release%% *} && commit=$(etcd --version | sed -n 's/Git SHA: //p')
   $ named() { sed "s/$version/VERSION/g; s/$commit/COMMIT/g"; }
   $ (etcdctl --version && etcdutl --version) | named

@@ -13,7 +13,7 @@ use tonic::Status;
 use crate::service::client_on;
 
 /// Whether each of these members still has its files and waits for a repair.
-#[deprecated(note = "members compare their data all the time; use `Replica::fence`")]
+#[deprecated(note = "members compare their data all the time; use `Fencing::fence`")]
 pub async fn all_wait<R: Runtime>(replica: &Replica<R>, ids: &[u64]) -> bool {
     let members = replica.cluster().members();
     let asking = members.iter().filter(|it| ids.contains(&it.id)).map(|it| condition(replica, it));

@@ -5,7 +5,7 @@ use detcd_replica::Replica;
 use detcd_runtime::Runtime;
 
 /// Returns when a majority of the voters agrees on other data than this member's.
-#[deprecated(note = "use `Replica::fence`")]
+#[deprecated(note = "use `Fencing::fence`")]
 pub async fn outvoted<R: Runtime>(replica: &Replica<R>) {
     while !replica.fencing().fence().is_some_and(|fence| fence.is_outvoted) {
         R::sleep(replica.heartbeat()).await;

@@ -50,7 +50,7 @@ impl<R: Runtime> Checker<R> {
         Ok(Some(Difference { members: unequal, message }))
     }
 
-    #[deprecated(note = "members compare their data all the time; use `Replica::fence`")]
+    #[deprecated(note = "members compare their data all the time; use `Fencing::fence`")]
     pub async fn standing(&self, _tasks: &Tasks<R>) -> Standing {
         match self.replica.fencing().fence() {
             None => Standing::Confirmed,

@@ -31,13 +31,13 @@ impl<R: Runtime> Checker<R> {
     }
 
     /// Whether a majority of the voters agrees on data that differs from this member's.
-    #[deprecated(note = "members compare their data all the time; use `Replica::fence`")]
+    #[deprecated(note = "members compare their data all the time; use `Fencing::fence`")]
     pub async fn is_outvoted(&self) -> bool {
         self.replica.fencing().fence().is_some_and(|fence| fence.is_outvoted)
     }
 
     /// Whether another member has other data, and no majority shares this member's.
-    #[deprecated(note = "members compare their data all the time; use `Replica::fence`")]
+    #[deprecated(note = "members compare their data all the time; use `Fencing::fence`")]
     pub async fn is_disputed(&self) -> Option<bool> {
         Some(self.replica.fencing().is_fenced())
     }

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use detcd_config::{Config, Url};
-use detcd_repair::RepairService;
+use detcd_repair::{RejoinProgress, RepairService};
 use detcd_replica::Replica;
 use detcd_replica::peer::{self, Callers, PeerService, Served};
 use detcd_runtime::Runtime;
@@ -66,13 +66,16 @@ fn both(plain: Server, tls: Option<&Acceptor>) -> (Server, Option<Server>) {
     (plain, secured)
 }
 
+/// Empty until the member can answer its peers.
+pub(super) type ServedSlot<R> = Arc<OnceLock<Served<R>>>;
+
 /// Serves peers. Until `served` is set, most requests fail with the message that the member is starting.
 pub(super) async fn to_peers<R: Runtime>(
     config: &Config,
     environment: &Environment,
     ids: (u64, u64),
     is_founding: Arc<AtomicBool>,
-    (served, repairs, pages): (Arc<OnceLock<Served<R>>>, RepairService<R>, &MonitorPages<R>),
+    (served, repairs, pages): (ServedSlot<R>, RepairService<R>, &MonitorPages<R>),
     (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
 ) -> Result<Callers, StartError> {
     let service = PeerService::new(ids, is_founding, served);
@@ -94,16 +97,17 @@ pub(super) async fn to_peers<R: Runtime>(
 pub(super) async fn to_monitors<R: Runtime>(
     config: &Config,
     environment: &Environment,
-    pages: &MonitorPages<R>,
+    progress: &RejoinProgress,
     (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
-) -> Result<(), StartError> {
+) -> Result<MonitorPages<R>, StartError> {
+    let pages = MonitorPages::new(&[progress]);
     let options = ServerOptions {
         connections_max: side_connections_max(environment),
         ..ServerOptions::default()
     };
     let (urls, handler) = (&config.listen_metrics_urls, pages.handler());
     listen::<R>(environment, urls, both(Server::new(handler, options), tls), tasks).await?;
-    Ok(())
+    Ok(pages)
 }
 
 /// Serves the client URLs. `tasks` must be the task group for clients, because shutdown stops that group first.

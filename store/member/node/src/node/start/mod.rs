@@ -11,7 +11,7 @@ mod recover;
 mod rejoin;
 mod tls;
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use detcd_auth::Tokens;
@@ -42,6 +42,7 @@ use futures_util::future::BoxFuture;
 use openraft_rt::Select2;
 
 use self::initial_cluster::Founding;
+use self::listen::ServedSlot;
 use self::recover::Recovered;
 use crate::node::{self, Environment, Node, Reloader, StartError};
 
@@ -176,9 +177,8 @@ async fn bring_up<R: Runtime>(
     let secured = tls::load::<R>(&config, &environment).await?;
     let (dialer, tasks, clients) = (&secured.dialer, opened.tasks.clone(), opened.clients.clone());
     let to_clients = (secured.clients.as_ref(), &clients);
-    let monitors = MonitorPages::new(&[progress]);
-    listen::to_monitors(&config, &environment, &monitors, to_clients).await?;
-    let served: Arc<OnceLock<Served<R>>> = Arc::default();
+    let monitors = listen::to_monitors(&config, &environment, progress, to_clients).await?;
+    let served: ServedSlot<R> = Arc::default();
     let (founding, (callers, repairs), recovered) =
         open_data(&config, (&environment, &secured), (served.clone(), &monitors), opened).await?;
     let (ids, is_hurried) = (founding.ids(), opened.index.is_some());
@@ -233,8 +233,8 @@ async fn bring_up<R: Runtime>(
     data_tasks::spawn(&tasks, &replica, &raft, lessor, state);
     let (log, storage, applier_finished) = opened.hand_over();
     let (credentials, disk) = (secured.credentials, environment.disk);
-    let reloader = Reloader { replica: replica.clone(), credentials, disk };
     Ok(Node {
+        reloader: Reloader { replica: replica.clone(), credentials, disk },
         replica,
         raft,
         log,
@@ -242,7 +242,6 @@ async fn bring_up<R: Runtime>(
         tasks,
         clients,
         hub,
-        reloader,
         removed,
         applier_finished,
         comparison,
@@ -253,7 +252,7 @@ async fn bring_up<R: Runtime>(
 async fn open_data<'a, R: Runtime>(
     config: &'a Config,
     (environment, secured): (&'a Environment, &'a tls::MemberTls),
-    (served, monitors): (Arc<OnceLock<Served<R>>>, &MonitorPages<R>),
+    (served, monitors): (ServedSlot<R>, &MonitorPages<R>),
     opened: &mut Opened<R>,
 ) -> Result<(Founding<'a>, (Callers, RepairService<R>), Recovered<R>), StartError> {
     let origin = identify::<R>(config, environment, &secured.dialer).await?;

@@ -7,7 +7,6 @@ use detcd_membership::bootstrap::{self, BootstrapError};
 use detcd_repair::{self as repair, Marker, Outcome, Rejoin, RejoinProgress, RepairService, Stage};
 use detcd_runtime::Runtime;
 use detcd_runtime::tasks::Tasks;
-use detcd_server::MonitorPages;
 use detcd_storage::{self as storage, Storage};
 use detcd_wal as wal;
 
@@ -133,9 +132,9 @@ async fn wait<R: Runtime>(
 ) -> Result<Outcome, StartError> {
     let (secured, tasks) = (tls::load::<R>(config, environment).await?, Tasks::<R>::default());
     let waiting = async {
-        let pages = MonitorPages::new(&[progress]);
-        listen::to_monitors(config, environment, &pages, (secured.clients.as_ref(), &tasks))
-            .await?;
+        let pages =
+            listen::to_monitors(config, environment, progress, (secured.clients.as_ref(), &tasks))
+                .await?;
         let service = RepairService::new(ids, Arc::default()).with_progress(progress.clone());
         let (services, serving) =
             ((Arc::default(), service.clone(), &pages), (secured.peers.as_ref(), &tasks));
