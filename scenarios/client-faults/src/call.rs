@@ -6,8 +6,8 @@ use bytes::Bytes;
 use detcd_api::etcdserverpb::request_op::Request as Operation;
 use detcd_api::etcdserverpb::response_op::Response;
 use detcd_api::etcdserverpb::{
-    DeleteRangeRequest, LeaseGrantResponse, LeaseRevokeRequest, LeaseRevokeResponse, PutRequest,
-    RangeRequest, RequestOp, TxnRequest, TxnResponse,
+    DeleteRangeRequest, DeleteRangeResponse, LeaseGrantResponse, LeaseRevokeRequest,
+    LeaseRevokeResponse, PutRequest, RangeRequest, RequestOp, TxnRequest, TxnResponse,
 };
 use detcd_api::v3electionpb::ResignRequest;
 use detcd_api::v3lockpb::{LockRequest, UnlockRequest};
@@ -41,6 +41,8 @@ pub(crate) struct Reply {
     /// The ranges, puts and deletes of the branches that were taken.
     pub(crate) executed: Vec<Operation>,
     pub(crate) granted: Option<LeaseGrantResponse>,
+    /// The number of keys that a delete outside a transaction has removed.
+    pub(crate) deleted: Option<i64>,
 }
 
 impl Call {
@@ -69,6 +71,9 @@ impl Call {
         // Every response has its header in field 1, and this message has no other field.
         let revision = decode::<LeaseRevokeResponse>(item)?.header?.revision;
         let mut reply = Reply { revision, ..Reply::default() };
+        if let Self::Single(Operation::RequestDeleteRange(_)) = self {
+            reply.deleted = decode::<DeleteRangeResponse>(item).map(|it| it.deleted);
+        }
         match self {
             Self::Single(operation) => reply.executed.push(operation.clone()),
             Self::Txn(txn) => collect_executed(txn, &decode(item)?, &mut reply.executed),

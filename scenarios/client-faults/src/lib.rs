@@ -18,5 +18,5 @@ pub use self::language::{
     CallError, CallKind, ClientFault, ClientFaultKind, Condition, Effect, Filter, Promise, Trigger,
     WatchEnd, ordinal,
 };
-pub use self::monitor::{CallRecord, Check, FaultRecord, Journal, Monitor};
+pub use self::monitor::{CallRecord, Check, Conduct, FaultRecord, Habits, Journal, Monitor};
 pub use self::upstream::Upstream;

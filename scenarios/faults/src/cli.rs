@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Parser, value_parser};
-use client_faults::{Check, Condition, Monitor, Promise};
+use client_faults::{Check, Condition, Habits, Monitor, Promise};
 
 use crate::script::{self, Kind, Script};
 use crate::{Invalid, Result};
@@ -60,7 +60,7 @@ pub(crate) struct Common {
     eventually: Vec<Condition>,
     /// Switches these checks off
     #[arg(long, value_name = "CHECK,...", value_delimiter = ',', value_parser = check)]
-    ignore: Vec<Check>,
+    ignore: Vec<&'static str>,
 }
 
 #[derive(Args)]
@@ -83,6 +83,9 @@ pub(crate) struct Run {
     /// Holds the faults back until this condition holds, such as 'key /ready exists'
     #[arg(long, value_name = "CONDITION", value_parser = condition)]
     pub(crate) start_when: Option<Condition>,
+    /// Compares a service with a run without faults even if --script gives the faults
+    #[arg(long, requires = "service")]
+    pub(crate) compare: bool,
     /// Rewrites keys in watched ranges during the faults, so that a watch can miss events
     #[arg(long)]
     pub(crate) traffic: bool,
@@ -133,6 +136,9 @@ pub(crate) struct Serve {
     /// The port of the control API [default: a free port]
     #[arg(long)]
     pub(crate) control_port: Option<u16>,
+    /// Stops when the standard input ends, so that the cluster cannot outlive a parent that holds the pipe
+    #[arg(long)]
+    pub(crate) until_eof: bool,
 }
 
 /// The settings of the flags and the script together. A flag wins.
@@ -156,6 +162,10 @@ impl Setup {
 }
 
 impl Common {
+    pub(crate) fn ignores(&self, check: &str) -> bool {
+        self.ignore.contains(&check)
+    }
+
     pub(crate) fn setup(&self, default_duration: Option<Duration>) -> Result<Setup> {
         let path = self.script.clone().unwrap_or_default();
         let invalid = |error| Invalid(format!("{}: {error}", path.display()));
@@ -180,7 +190,7 @@ impl Common {
             client_cert_auth: self.client_cert_auth,
             auth: self.auth,
             promises,
-            ignored: self.ignore.clone(),
+            ignored: Check::ALL.iter().copied().filter(|it| self.ignores(it.name())).collect(),
             port: None,
             control_port: 0,
         })
@@ -195,8 +205,11 @@ fn condition(text: &str) -> Result<Condition, String> {
     script::parse(text, Condition::parse)
 }
 
-fn check(text: &str) -> Result<Check, String> {
-    script::parse(text, |line| line.one_of("a check", Check::ALL, Check::name))
+fn check(text: &str) -> Result<&'static str, String> {
+    script::parse(text, |line| {
+        let names = Vec::from_iter(Check::ALL.iter().map(|it| it.name()).chain(Habits::CHECKS));
+        line.one_of("a check", &names, |name| name)
+    })
 }
 
 fn kind(text: &str) -> Result<&'static str, String> {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::time::Duration;
+use std::{io, thread};
 
 use detcd_node::stop::Stop;
 use futures_util::future::{join, join_all};
@@ -16,7 +17,15 @@ use crate::{Invalid, Result};
 const REPORT_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(crate) async fn serve(options: Serve, interrupt: Stop) -> Result<Verdict> {
-    let Serve { common, seed, port, control_port } = options;
+    let Serve { common, seed, port, control_port, until_eof } = options;
+    if until_eof {
+        let interrupt = interrupt.clone();
+        // A read of tokio's standard input would keep the runtime from ending.
+        thread::spawn(move || {
+            _ = io::copy(&mut io::stdin(), &mut io::sink());
+            interrupt.stop();
+        });
+    }
     let setup = Setup { port, control_port: control_port.unwrap_or(0), ..common.setup(None)? };
     let steps = setup.script.steps(setup.members, setup.duration, seed)?;
     if steps.iter().any(|step| matches!(step.fault, Fault::PauseProgram(_))) {

@@ -19,7 +19,7 @@ use crate::{CallError, ClientFault, Effect, Filter, Upstream};
 const PATIENCE: Duration = Duration::from_secs(3);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// A compaction affects a watcher only if the store has moved on. Writes to this key stand for other clients.
-pub(super) const SCRATCH_KEY: &str = "~detcd-faults";
+pub(crate) const SCRATCH_KEY: &str = "~detcd-faults";
 
 impl Injector {
     /// `admin` must reach the cluster as root, and must bypass this injector.

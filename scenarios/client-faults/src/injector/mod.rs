@@ -18,6 +18,7 @@ use http::{Request, Response};
 use tokio::sync::Notify;
 use tonic::body::Body;
 
+pub(crate) use self::faults::SCRATCH_KEY;
 pub use self::steps::{Ongoing, Outcome};
 use crate::{Monitor, Upstream};
 

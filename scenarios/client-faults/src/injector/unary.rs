@@ -159,5 +159,5 @@ fn reply(method: &str, call: &Call, item: &Item) -> Option<Reply> {
     }
     let header = frames::decode::<RangeStreamResponse>(item)?.range_response?.header?;
     let executed = call.operations().into_iter().cloned().collect();
-    Some(Reply { revision: header.revision, executed, granted: None })
+    Some(Reply { revision: header.revision, executed, ..Reply::default() })
 }

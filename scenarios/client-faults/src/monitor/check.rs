@@ -23,16 +23,7 @@ named! {
 
 impl Check {
     pub fn finding(self, at: Duration, message: String) -> Finding {
-        let mut details = Vec::new();
-        if let Some(advice) = self.advice() {
-            details.push(advice.to_owned());
-            details.push(format!(
-                "Recipe in detcd's manual: docs/test/client-checks.md#{}",
-                self.name()
-            ));
-        }
-        let (rule, when) = (self.rule().to_owned(), Some(When::at(micros(at))));
-        Finding { checker: self.name().to_owned(), rule, message, details, when }
+        finding(self.name(), self.rule(), self.advice(), at, message)
     }
 
     fn rule(self) -> &'static str {
@@ -76,4 +67,20 @@ impl Check {
             Self::Always | Self::Eventually | Self::ExitStatus => return None,
         })
     }
+}
+
+pub(super) fn finding(
+    name: &str,
+    rule: &str,
+    advice: Option<&str>,
+    at: Duration,
+    message: String,
+) -> Finding {
+    let mut details = Vec::new();
+    if let Some(advice) = advice {
+        details.push(advice.to_owned());
+        details.push(format!("Recipe in detcd's manual: docs/test/client-checks.md#{name}"));
+    }
+    let (rule, when) = (rule.to_owned(), Some(When::at(micros(at))));
+    Finding { checker: name.to_owned(), rule, message, details, when }
 }

@@ -1,6 +1,8 @@
 //! Follows the calls of clients and the keys of the cluster, and passes both to the checks.
 
 mod check;
+mod conduct;
+mod habits;
 mod journal;
 mod keys;
 mod leases;
@@ -8,6 +10,7 @@ mod locks;
 mod promises;
 mod repeats;
 mod retries;
+mod shape;
 mod updates;
 mod watches;
 
@@ -23,6 +26,8 @@ use reports::{Finding, Tone};
 use tonic::{Code, Status};
 
 pub use self::check::Check;
+pub use self::conduct::Conduct;
+pub use self::habits::Habits;
 pub use self::journal::{CallRecord, FaultRecord, Journal};
 pub(crate) use self::keys::Keys;
 use self::watches::{Moment, News};
@@ -41,6 +46,8 @@ pub(crate) struct Exchange {
     began: Duration,
     pub(crate) call: Call,
     swapped_value: Option<Bytes>,
+    /// The key whose value the call replaces right after a failed read.
+    blind_key: Option<Bytes>,
     /// The answer of the cluster, which a fault may keep from the client.
     pub(crate) reply: Option<Reply>,
     /// The status that the client was sent. `None` if the call was cancelled or the member was killed.
@@ -69,6 +76,7 @@ pub struct Monitor {
     clients: BTreeMap<usize, Client>,
     promises: promises::Promises,
     ignored: Vec<Check>,
+    conduct: Option<Conduct>,
 }
 
 impl Monitor {
@@ -90,12 +98,18 @@ impl Monitor {
         let mut is_promised = false;
         for change in changes {
             is_promised |= self.promises.concern(&change.key);
+            if let Some(conduct) = &mut self.conduct {
+                conduct.changed(self.keys.get(&change.key), &change, now);
+            }
             let Some(deleted) = self.keys.apply(change) else { continue };
             for client in self.clients.values_mut() {
                 client.has_lost_key |= client.leases.deleted(&deleted.key, now);
                 client.locks.deleted(&deleted, &self.keys);
                 client.has_lost_lock |= client.locks.has_loss();
             }
+        }
+        if let Some(conduct) = &mut self.conduct {
+            conduct.committed(now);
         }
         if is_promised {
             self.promises.changed(&self.keys, now);
@@ -106,6 +120,9 @@ impl Monitor {
     pub fn replace_keys(&mut self, revision: i64, kvs: Vec<KeyValue>) {
         if revision < self.keys.revision {
             self.clients.values_mut().for_each(|client| client.watches.rewind(revision));
+        }
+        if let Some(conduct) = &mut self.conduct {
+            conduct.is_incomplete = true;
         }
         self.keys.replace(revision, kvs);
         self.promises.changed(&self.keys, self.journal.now());
@@ -118,6 +135,24 @@ impl Monitor {
     /// A client that has exited need not recover.
     pub fn exited(&mut self, client: usize) {
         self.clients.entry(client).or_default().has_exited = true;
+    }
+
+    /// Undoes [`Self::exited`]. The client need not replace the watches that have ended from the time `since` on.
+    pub fn returned(&mut self, client: usize, since: Duration) {
+        let client = self.clients.entry(client).or_default();
+        client.has_exited = false;
+        client.watches.forgive(since);
+    }
+
+    pub fn record_conduct(&mut self) {
+        self.conduct.get_or_insert_default();
+    }
+
+    /// What the clients have done since [`Self::record_conduct`].
+    pub fn conduct(&mut self) -> Option<&Conduct> {
+        let conduct = self.conduct.as_mut()?;
+        conduct.lasted = self.journal.now();
+        Some(conduct)
     }
 
     /// Switches off all checks but `always` and `eventually`, for a client that is not under test.
@@ -220,7 +255,12 @@ impl Monitor {
             self.journal.serializable_reader = Some(ends.member);
         }
         let swapped_value = updates::swapped_value(&call, &self.keys);
-        Exchange { ends, began, call, swapped_value, reply: None, result: None }
+        let blind_write = self.conduct.as_ref().and_then(|it| it.blind_write(&call, began));
+        let blind_key = blind_write.and_then(|(key, value)| {
+            let old = self.keys.get(&key)?;
+            (old.lease == 0 && Some(&old.value) != value.as_ref()).then_some(key)
+        });
+        Exchange { ends, began, call, swapped_value, blind_key, reply: None, result: None }
     }
 
     pub(crate) fn executed(&mut self, exchange: &Exchange) {
@@ -238,7 +278,7 @@ impl Monitor {
                 }
                 Operation::RequestRange(read) if !read.count_only => {
                     let revision = if read.revision > 0 { read.revision } else { reply.revision };
-                    client.watches.read(KeyRange::new(&read.key, &read.range_end), revision);
+                    client.watches.read(KeyRange::new(&read.key, &read.range_end), revision, now);
                 }
                 _ => {}
             }
@@ -252,6 +292,10 @@ impl Monitor {
         let client = self.clients.entry(ends.client).or_default();
         client.repeats.ended(exchange, &self.keys, now);
         client.updates.ended(exchange, now);
+        client.locks.ended(exchange, now);
+        if let Some(conduct) = &mut self.conduct {
+            conduct.ended(exchange, now);
+        }
         client.has_lost_reply |=
             exchange.call.is_write() && exchange.reply.is_some() && !exchange.is_confirmed();
         client.has_failed_call |= matches!(exchange.result, Some(Err(_)));

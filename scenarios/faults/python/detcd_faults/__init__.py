@@ -145,8 +145,8 @@ def _serve(flags: Sequence[str], log: Path) -> Iterator[Cluster]:
     # A pipe would block the cluster once it is full.
     with log.open("wb") as output:
         process = subprocess.Popen(
-            [_find_program(), "serve", *flags],
-            stdin=subprocess.DEVNULL,
+            [_find_program(), "serve", "--until-eof", *flags],
+            stdin=subprocess.PIPE,
             stdout=output,
             stderr=output,
         )
@@ -155,10 +155,10 @@ def _serve(flags: Sequence[str], log: Path) -> Iterator[Cluster]:
     finally:
         process.terminate()
         try:
-            process.wait(_PATIENCE_SECONDS)
+            process.communicate(timeout=_PATIENCE_SECONDS)
         except subprocess.TimeoutExpired:
             process.kill()
-            process.wait()
+            process.communicate()
     if process.returncode != 0:
         problem = f"{_PROGRAM} serve ended with status {process.returncode}"
         pytest.fail(f"{problem}:\n{log.read_text('utf-8', 'replace')}", pytrace=False)

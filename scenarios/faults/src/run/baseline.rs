@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use client_faults::Habits;
 use futures_util::future::try_join_all;
 use reports::Verdict;
 
@@ -11,6 +12,7 @@ use crate::Result;
 
 /// A service shows within this time whether it works at all.
 const SERVICE_TIME: Duration = Duration::from_secs(1);
+const LEARNING_TIME: Duration = Duration::from_secs(6);
 /// Runs of a service mostly wait.
 const SERVICE_JOBS: usize = 8;
 /// Without `--timeout`, a command may take this many times as long as without faults.
@@ -58,12 +60,23 @@ impl Runner {
         }
         let is_single = options.seeds.end - options.seeds.start == 1;
         let has_fixed_ports = options.port.is_some() || trial.has_own_servers;
-        if options.service && options.jobs.is_none() && !has_fixed_ports && !is_single {
+        if !options.service {
+            return Ok(None);
+        }
+        let faults = LEARNING_TIME.min(self.limits.get().faults);
+        let run =
+            || self.trial_within(Limits { faults, ..limits }, options.seeds.start, Vec::new());
+        if options.jobs.is_none() && !has_fixed_ports && !is_single {
             let copies = try_join_all((0..SERVICE_JOBS).map(|_| run())).await?;
             if copies.iter().all(|copy| copy.verdict == Verdict::Pass) {
                 say!("{SERVICE_JOBS} copies work side by side; --jobs sets another number");
                 self.jobs.set(SERVICE_JOBS);
+                copies.into_iter().for_each(|copy| _ = self.learn(copy));
+                return Ok(None);
             }
+        }
+        if !Habits::CHECKS.iter().all(|check| options.common.ignores(check)) {
+            self.learn(run().await?);
         }
         Ok(None)
     }

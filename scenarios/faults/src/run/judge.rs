@@ -1,11 +1,12 @@
 //! Injects the steps into one cluster of a run, and judges its clients.
 
 use std::cell::Cell;
+use std::rc::Rc;
 use std::time::Duration;
 
-use client_faults::{Check, Injector, Outcome};
+use client_faults::{Check, Conduct, Habits, Injector, Monitor, Outcome};
 use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, Shared, join, join_all, pending};
+use futures_util::future::{BoxFuture, Shared, join, join_all};
 use reports::{Finding, When, micros};
 use tokio::time::{sleep, timeout};
 
@@ -20,6 +21,7 @@ const GAP_GRACE: Duration = Duration::from_millis(500);
 /// No later call can refute these findings.
 const FINAL: [Check; 2] = [Check::Always, Check::NoBackoff];
 const FINAL_POLL: Duration = Duration::from_millis(500);
+const RESUMPTION_POLL: Duration = Duration::from_millis(200);
 
 pub(super) struct Judge<'a> {
     pub(super) targets: Targets,
@@ -28,17 +30,29 @@ pub(super) struct Judge<'a> {
     faults: Shared<BoxFuture<'static, ()>>,
     options: &'a Run,
     limits: Limits,
+    habits: Rc<Habits>,
     start: Shared<BoxFuture<'static, ()>>,
     has_recovered: Cell<bool>,
     /// The defects that have outlasted the time to recover.
     defects: Cell<Vec<Finding>>,
     has_finding: Cell<bool>,
+    /// When the faults of a service ended.
+    calm: Cell<Option<Duration>>,
 }
 
 impl<'a> Judge<'a> {
     /// Arms the steps at once.
-    pub(super) fn new(targets: Targets, steps: &[Step], options: &'a Run, limits: Limits) -> Self {
+    pub(super) fn new(
+        targets: Targets,
+        steps: &[Step],
+        options: &'a Run,
+        limits: Limits,
+        habits: Rc<Habits>,
+    ) -> Self {
         let Targets { injector, cluster, .. } = &targets;
+        if options.service {
+            injector.monitor(|it| it.record_conduct());
+        }
         let start = match options.start_when.clone() {
             Some(condition) => injector.hold_until(condition),
             None => async {}.boxed(),
@@ -51,13 +65,15 @@ impl<'a> Judge<'a> {
                 .then(|| injector.clone().write_into_watches(cluster.admin(), limits.faults)),
         );
         let faults = join(join_all(steps.clone()), traffic).map(drop).boxed().shared();
-        let (has_recovered, defects, has_finding) = Default::default();
+        let (has_recovered, defects, has_finding, calm) = Default::default();
         Self {
             targets,
             steps,
             faults,
             options,
             limits,
+            habits,
+            calm,
             start: start.shared(),
             has_recovered,
             defects,
@@ -114,10 +130,18 @@ impl<'a> Judge<'a> {
             injector.end_faults();
         }
         loop {
+            let calm = injector.monitor(|it| it.journal.now());
+            sleep(self.limits.linger).await;
             let defects = injector.recovery(self.limits.recovery).await;
             if self.targets.cluster.is_switched_off() {
-                pending::<()>().await;
-            } else if self.options.service || !defects.is_empty() {
+                while self.targets.cluster.is_switched_off() {
+                    sleep(FINAL_POLL).await;
+                }
+                continue;
+            } else if !defects.is_empty() {
+                return defects;
+            } else if self.options.service {
+                self.resumption(calm).await;
                 return defects;
             }
             // The control API may inject further faults.
@@ -128,6 +152,28 @@ impl<'a> Judge<'a> {
             }
             self.has_recovered.set(false);
         }
+    }
+
+    /// Waits until the service behaves as it does without faults, or has had its time for that.
+    async fn resumption(&self, calm: Duration) {
+        let (injector, recovery) = (self.injector(), self.limits.recovery);
+        let is_pending = |monitor: &mut Monitor| {
+            let is_late = monitor.journal.now() >= calm + recovery;
+            let findings = monitor.conduct().map(|it| self.habits.broken_by(it, calm, recovery));
+            let mut checks = findings.iter().flatten().map(|it| &it.checker);
+            let is_stalled = checks.any(|it| it == Habits::STALLED_WORK);
+            is_stalled && !is_late && !self.options.common.ignores(Habits::STALLED_WORK)
+        };
+        while injector.monitor(is_pending) {
+            sleep(RESUMPTION_POLL).await;
+        }
+        self.calm.set(Some(calm));
+    }
+
+    /// What a service has done, and when its faults ended. `None` unless it has passed the checks of recovery.
+    pub(super) fn conduct(&self) -> Option<(Conduct, Duration)> {
+        let calm = self.calm.get()?;
+        Some((self.injector().monitor(|it| it.conduct().cloned())?, calm))
     }
 
     /// The findings about the clients. For a command that has exited, also returns a defect that it had no time to

@@ -1,6 +1,7 @@
 //! The command `run`: tries the seeds, and investigates the first failure.
 
 mod baseline;
+mod comparison;
 mod judge;
 mod page;
 mod report;
@@ -8,11 +9,12 @@ mod shrink;
 mod summary;
 mod trial;
 
-use std::cell::{Cell, OnceCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::fs;
+use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use client_faults::Check;
+use client_faults::{Check, Habits};
 use detcd_node::stop::Stop;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use reports::{Run, Verdict};
@@ -40,6 +42,9 @@ struct Runner {
     limits: Cell<Limits>,
     jobs: Cell<usize>,
     kubernetes: OnceCell<Writes>,
+    habits: RefCell<Rc<Habits>>,
+    /// Whether the long run without faults has passed.
+    long_run: tokio::sync::OnceCell<bool>,
 }
 
 pub(crate) async fn run(options: cli::Run, interrupt: Stop) -> Result<Verdict> {
@@ -112,6 +117,7 @@ impl Runner {
             faults: setup.duration.unwrap_or(DEFAULT_DURATION),
             recovery: options.recovery,
             timeout: options.timeout.unwrap_or(DEFAULT_TIMEOUT),
+            linger: Duration::ZERO,
         };
         Ok(Self {
             options,
@@ -120,6 +126,8 @@ impl Runner {
             limits: limits.into(),
             jobs: jobs.into(),
             kubernetes: OnceCell::new(),
+            habits: RefCell::default(),
+            long_run: tokio::sync::OnceCell::new(),
         })
     }
 
@@ -138,14 +146,18 @@ impl Runner {
             (None, None) => {
                 let duration = duration.unwrap_or(DEFAULT_DURATION);
                 let times = (self.limits.get().faults - duration, duration);
-                script::draw(&self.kinds, *members, times, seed)?
+                let mut steps = script::draw(&self.kinds, *members, times, seed)?;
+                if self.options.service {
+                    steps.extend(script::draw_aimed(&self.kinds, *members, duration, seed)?);
+                }
+                steps
             }
         };
         self.trial(seed, steps).await
     }
 
     async fn campaign(&self, runs: &mut Vec<Run>, summary: &mut Summary) -> Result {
-        if self.draws_faults()
+        if (self.draws_faults() || self.options.compare)
             && let Some(trial) = self.baseline().await?
         {
             self.announce("without faults", &trial, runs);

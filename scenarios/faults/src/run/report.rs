@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{env, fs};
 
-use client_faults::Promise;
+use client_faults::{Habits, Promise};
 use reports::{Campaign, Run, Scenario, Shrunk, Table, Verdict, micros};
 use scenario_language::Span;
 
@@ -46,7 +46,10 @@ impl Runner {
         const ENDING: &str = "-shrunk.txt";
         let path = self.path(run.seed, ENDING);
         fs::write(&path, self.script_of(steps.iter().map(|step| step.text.clone())))?;
-        run.replay = replay_command(run.seed, Some(&path), &self.options.report_dir);
+        let compares =
+            !self.options.compare && Habits::CHECKS.contains(&&*failed.findings[0].checker);
+        let flags: &[&str] = if compares { &["--compare"] } else { &[] };
+        run.replay = replay_command_with(flags, run.seed, Some(&path), &self.options.report_dir);
         let rows = steps.iter().map(|step| vec![step.text.clone()]).collect();
         let size = |count| match count {
             1 => "1 step".to_owned(),
@@ -88,10 +91,15 @@ impl Runner {
 
 /// The command line of this process, changed to run one seed once. Its report goes below `folder`.
 pub(super) fn replay_command(seed: u64, script: Option<&Path>, folder: &Path) -> String {
+    replay_command_with(&[], seed, script, folder)
+}
+
+fn replay_command_with(flags: &[&str], seed: u64, script: Option<&Path>, folder: &Path) -> String {
     let mut replaced = vec!["--seeds", "--shrink", "--replays", "--jobs", "-j", "--report-dir"];
     let mut added =
         vec![format!("--seeds={seed}"), "--shrink=0s".to_owned(), "--replays=0".to_owned()];
     added.push(format!("--report-dir={}", folder.join("replay").display()));
+    added.extend(flags.iter().map(|&flag| flag.to_owned()));
     if let Some(script) = script {
         replaced.extend(["--script", "--faults"]);
         added.push(format!("--script={}", script.display()));

@@ -29,25 +29,29 @@ impl Runner {
         }
     }
 
-    /// Chooses between the steps of `trial` and their form with calls as triggers. Also returns how many replays have
-    /// the finding of `failed`, unless replays are off.
+    /// Chooses the steps that fail like `failed` most often. Also returns how many replays did, unless replays are off.
+    ///
+    /// Calls as triggers usually beat times. A shrunk run may have failed by luck, so all steps are the last resort.
     pub(super) async fn most_reliable(
         &self,
         trial: &Trial,
         failed: &Trial,
     ) -> Result<(Vec<Step>, Option<u8>)> {
-        let (timed, tied) = (trial.planned_steps(), trial.tied_steps.clone());
-        if self.options.replays == 0 {
-            return Ok((timed, None));
-        }
-        let of_tied = self.replay(&tied, failed).await?;
-        if of_tied < self.options.replays && texts(&tied) != texts(&timed) {
-            let of_timed = self.replay(&timed, failed).await?;
-            if of_timed > of_tied {
-                return Ok((timed, Some(of_timed)));
+        let (mut best, mut tried) = ((trial.planned_steps(), None), Vec::new());
+        for steps in
+            [trial, failed].into_iter().flat_map(|it| [it.tied_steps.clone(), it.planned_steps()])
+        {
+            if best.1.unwrap_or(0) == self.options.replays {
+                break;
+            } else if !tried.contains(&texts(&steps)) {
+                tried.push(texts(&steps));
+                let count = Some(self.replay(&steps, failed).await?);
+                if count > best.1 {
+                    best = (steps, count);
+                }
             }
         }
-        Ok((tied, Some(of_tied)))
+        Ok(best)
     }
 
     async fn replay(&self, steps: &[Step], failed: &Trial) -> Result<u8> {

@@ -91,5 +91,8 @@ impl Groups {
 /// Drops the words that differ between seeds, such as revisions and lease ids.
 fn without_numbers(message: &str) -> String {
     let words = message.split(|it: char| !it.is_alphanumeric());
-    words.filter(|word| !word.contains(|it: char| it.is_ascii_digit())).collect()
+    let is_id = |word: &str| {
+        word.contains(|it: char| it.is_ascii_digit()) || !word.contains(char::is_lowercase)
+    };
+    words.filter(|word| !is_id(word)).collect()
 }

@@ -6,7 +6,7 @@ use std::process::ExitStatus;
 use std::rc::Rc;
 use std::time::Duration;
 
-use client_faults::{Check, Journal, Outcome};
+use client_faults::{Check, Conduct, Journal, Outcome};
 use futures_util::StreamExt;
 use futures_util::future::{join, join_all};
 use futures_util::stream::poll_fn;
@@ -40,6 +40,8 @@ pub(super) struct Limits {
     pub(super) recovery: Duration,
     /// The time that the command may take in addition.
     pub(super) timeout: Duration,
+    /// The least time that a service runs after the faults.
+    pub(super) linger: Duration,
 }
 
 #[derive(Default)]
@@ -61,6 +63,8 @@ pub(super) struct Trial {
     /// The journal and the roles are those of the cluster with the first finding, or else of the busiest.
     pub(super) journal: Journal,
     pub(super) lasted: Duration,
+    /// What a service has done, and when its faults ended.
+    pub(super) conduct: Option<(Conduct, Duration)>,
     pub(super) roles: Vec<Vec<(Duration, Tone)>>,
     pub(super) output: Vec<String>,
 }
@@ -77,7 +81,9 @@ type Judges<'a> = Vec<Rc<Judge<'a>>>;
 
 impl Runner {
     pub(super) async fn trial(&self, seed: u64, steps: Vec<Step>) -> Result<Trial> {
-        self.trial_within(self.limits.get(), seed, steps).await
+        let mut trial = self.trial_within(self.limits.get(), seed, steps).await?;
+        self.compare(&mut trial).await?;
+        Ok(trial)
     }
 
     /// Fails only for invalid input. Any other error concerns only this run.
@@ -153,7 +159,8 @@ impl Runner {
             (RefCell::new(Judges::new()), mpsc::unbounded_channel());
         let add = |cluster| {
             let targets = Targets::new(cluster, testbed.targets.program.clone());
-            let judge = Rc::new(Judge::new(targets, steps, &self.options, limits));
+            let habits = self.habits.borrow().clone();
+            let judge = Rc::new(Judge::new(targets, steps, &self.options, limits, habits));
             judges.borrow_mut().push(judge.clone());
             _ = added.send(async move { judge.decided().await });
         };
@@ -164,7 +171,7 @@ impl Runner {
         let mut program = Program::start(command, testbed, self.options.verbose)
             .map_err(|error| Invalid(format!("cannot run {:?}: {error}", command[0])))?;
         testbed.targets.program.get_or_init(|| program.processes.clone());
-        let limit = limits.faults + limits.recovery + limits.timeout;
+        let limit = limits.faults + limits.linger + limits.recovery + limits.timeout;
         let end = tokio::select! {
             status = program.exited() => End::Exited(status?),
             _ = decisions.next() => End::Decided,
@@ -201,6 +208,7 @@ impl Runner {
         }
         trial.client_findings = trial.findings.len();
         trial.lasted = shown(judges).injector().monitor(|it| it.journal.now());
+        trial.conduct = shown(judges).conduct();
         match end {
             End::Exited(_) if self.setup.ignored.contains(&Check::ExitStatus) => {}
             End::Exited(status) if self.options.service => {

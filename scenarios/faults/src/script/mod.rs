@@ -11,7 +11,7 @@ use std::time::Duration;
 use client_faults::Promise;
 use scenario_language::{Cursor, ParseError, ParseErrors, Parsed, Span};
 
-pub(crate) use self::random::{Kind, draw};
+pub(crate) use self::random::{Kind, draw, draw_aimed};
 pub(crate) use self::step::{ClusterFault, Fault, Step};
 use crate::Result;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client_faults::{ClientFaultKind, Trigger, random};
+use client_faults::{ClientFaultKind, Trigger, ordinal, random};
 use scenario_language::Span;
 use sim_random::dice::Dice;
 use sim_random::{Stream, Streams};
@@ -84,6 +84,31 @@ pub(crate) fn draw(
         _ => step,
     };
     lines.iter().map(|line| Ok(delayed(Step::parse(1, line, members, seed)?))).collect()
+}
+
+/// Steps that hit one kind of call. The other faults mostly hit all calls at once, so they rarely let a write succeed
+/// after a failed read, or fail only the second of two writes.
+pub(crate) fn draw_aimed(
+    kinds: &[Kind],
+    members: usize,
+    duration: Duration,
+    seed: u64,
+) -> Result<Vec<Step>> {
+    let mut dice = Dice::new(Streams::new(seed).source(Stream::Fault, "aimed steps"));
+    let mut lines = Vec::new();
+    for call in ["put", "delete", "txn"] {
+        let fault = *dice.pick(&["lose-reply", "lose-reply", "fail-call with timeout"]);
+        lines.push(format!("on {} {call} {fault}", ordinal(dice.between(2..=12))));
+    }
+    // Client libraries repeat a failed read until its deadline.
+    let at = Span(dice.millis(0..=duration.as_millis() as u64 / 2));
+    let call = *dice.pick(&["read", "read", "put", "delete"]);
+    lines
+        .push(format!("at {at} fail-call with timeout only {call} for {}", Span(duration * 2 / 5)));
+    let steps = lines.iter().map(|line| Step::parse(1, line, members, seed));
+    let mut steps: Vec<Step> = steps.collect::<Result<_, _>>()?;
+    steps.retain(|step| kinds.iter().any(|kind| kind.0 == step.verb) && dice.percent(60));
+    Ok(steps)
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use detcd_node::config::{Config, parse_duration};
 use serde::{Deserialize, Serialize};
 
+use super::file;
 use crate::Result;
 
 type Setter = fn(&mut Config, &str) -> Result;
@@ -28,7 +29,7 @@ const SETTINGS: [(&str, Setter); 11] = [
         set(&mut it.watch_progress_notify_interval, parse_duration(value)?)
     }),
 ];
-const PLACEMENT: [&str; 2] = ["data-dir", "initial-cluster"];
+const OTHERS: [&str; 3] = ["data-dir", "initial-cluster", "config-file"];
 const DEFAULT_NAME: &str = "default";
 const DEFAULT_URL: &str = "http://localhost:2379";
 const MEMBERS_MAX: usize = 9;
@@ -38,14 +39,14 @@ const MEMBERS_MAX: usize = 9;
 pub(super) struct Flags(BTreeMap<String, String>);
 
 impl Flags {
-    /// A flag wins over its variable.
+    /// A flag wins over its variable. A configuration file replaces both, as in etcd.
     pub(super) fn read(
         arguments: &[String],
         variables: impl Iterator<Item = (OsString, OsString)>,
     ) -> Result<Self> {
         let of_variable = |(name, value): (OsString, OsString)| {
             let name = name.to_str()?.strip_prefix("ETCD_")?.to_lowercase().replace('_', "-");
-            (is_used(&name) || name == "config-file").then_some((name, value.into_string().ok()?))
+            is_used(&name).then_some((name, value.into_string().ok()?))
         };
         let mut values: BTreeMap<_, _> = variables.filter_map(of_variable).collect();
         let mut words = arguments.iter().peekable();
@@ -57,10 +58,13 @@ impl Flags {
             });
             values.insert(name.trim_start_matches("experimental-").to_owned(), value.to_owned());
         }
-        values.retain(|_, value| !value.is_empty());
-        if values.contains_key("config-file") {
-            return Err("the stand-in for etcd reads no --config-file; give flags instead, or use --no-stand-in".into());
+        if let Some(path) = values.remove("config-file").filter(|path| !path.is_empty()) {
+            values.retain(|name, _| ["version", "help", "h"].contains(&name.as_str()));
+            values.extend(
+                file::read(&path).map_err(|error| format!("--config-file {path}: {error}"))?,
+            );
         }
+        values.retain(|_, value| !value.is_empty());
         let name = values.entry("name".to_owned()).or_insert(DEFAULT_NAME.to_owned()).clone();
         values.entry("data-dir".to_owned()).or_insert(format!("{name}.etcd"));
         for (name, path) in &mut values {
@@ -127,7 +131,7 @@ impl Flags {
 }
 
 fn used() -> impl Iterator<Item = &'static str> {
-    SETTINGS.map(|(name, _)| name).into_iter().chain(PLACEMENT)
+    SETTINGS.map(|(name, _)| name).into_iter().chain(OTHERS)
 }
 
 fn is_used(name: &str) -> bool {

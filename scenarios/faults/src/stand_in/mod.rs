@@ -3,9 +3,13 @@
 //! The suite's process only holds a connection to `run`. `run` starts the member when the connection opens, and kills
 //! it when the connection closes. So all servers of a suite share the faults and the report.
 
+mod file;
 mod flags;
 mod scripts;
 mod servers;
+#[path = "../../../../store/programs/daemon/src/settings/yaml.rs"]
+#[allow(dead_code, reason = "only the daemon warns about repeated keys")]
+mod yaml;
 
 use std::fs::File;
 use std::io;

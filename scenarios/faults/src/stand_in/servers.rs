@@ -5,6 +5,7 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use client_faults::Injector;
 use futures_util::{StreamExt, stream};
@@ -37,6 +38,8 @@ struct Founded {
     founders: Vec<String>,
     /// The numbers of the members that have not started yet.
     missing: Vec<usize>,
+    /// When the suite began to stop the last server, while no server runs.
+    stopped: Option<Duration>,
 }
 
 /// Gets each new cluster before it serves.
@@ -64,13 +67,16 @@ impl<'a> Servers<'a> {
     async fn attend(&self, stand_in: UnixStream, on_cluster: OnCluster<'_>) -> Result {
         let (mut stand_in, mut request) = (BufReader::new(stand_in), String::new());
         (&mut stand_in).take(REQUEST_BYTES_MAX).read_line(&mut request).await?;
-        let (cluster, number) = match self.start(&request, on_cluster).await {
+        let (index, number) = match self.start(&request, on_cluster).await {
             Ok(started) => started,
             Err(error) => return Ok(stand_in.write_all(format!("{error}\n").as_bytes()).await?),
         };
         _ = stand_in.write_all(READY.as_bytes()).await;
         _ = stand_in.read_u8().await;
+        let cluster = self.clusters.borrow()[index].cluster.clone();
+        let now = cluster.injector().monitor(|it| it.journal.now());
         if cluster.switch_off(number).await {
+            self.clusters.borrow_mut()[index].stopped = Some(now);
             // The suite has ended its server, so the clients need not recover.
             cluster.injector().monitor(|it| it.exited(PROGRAM));
             cluster.injector().end_faults();
@@ -78,11 +84,7 @@ impl<'a> Servers<'a> {
         Ok(())
     }
 
-    async fn start(
-        &self,
-        request: &str,
-        on_cluster: OnCluster<'_>,
-    ) -> Result<(Arc<Cluster>, usize)> {
+    async fn start(&self, request: &str, on_cluster: OnCluster<'_>) -> Result<(usize, usize)> {
         let flags: Flags = serde_json::from_str(request)?;
         let (marker, _turn) = (flags.data_dir().join(MARKER), self.turn.lock().await);
         let (index, number) = match self.marked(&marker) {
@@ -94,7 +96,11 @@ impl<'a> Servers<'a> {
             .and_then(|()| fs::write(&marker, format!("{index} {number} {}", self.run)));
         marking.map_err(|error| format!("cannot write {}: {error}", marker.display()))?;
         cluster.switch_on(number, |config| flags.apply(config)).await?;
-        Ok((cluster, number))
+        if let Some(stopped) = self.clusters.borrow_mut()[index].stopped.take() {
+            // The watches that the stop has ended may belong to a finished test.
+            cluster.injector().monitor(|it| it.returned(PROGRAM, stopped));
+        }
+        Ok((index, number))
     }
 
     /// The cluster and the member that have used a data directory in this run.
@@ -123,7 +129,7 @@ impl<'a> Servers<'a> {
             let cluster = Cluster::switched_off(size, Injector::new(self.setup.monitor())).await?;
             on_cluster(cluster.clone());
             let (founders, missing) = (founders.clone(), (1..=size).collect());
-            self.clusters.borrow_mut().push(Founded { cluster, founders, missing });
+            self.clusters.borrow_mut().push(Founded { cluster, founders, missing, stopped: None });
         }
         let mut clusters = self.clusters.borrow_mut();
         let index = clusters.iter().rposition(waits).expect("a cluster waits");

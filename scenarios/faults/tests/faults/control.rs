@@ -108,3 +108,10 @@ fn every_step_of_the_manual_is_valid() {
     assert!(steps.len() > 20, "{steps:?}");
     steps.into_iter().for_each(|step| served.inject(step));
 }
+
+#[test]
+fn a_cluster_can_end_with_its_input() {
+    let mut command = std::process::Command::new(crate::PROGRAM);
+    let output = command.args(["serve", "--members=1", "--until-eof"]).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+}

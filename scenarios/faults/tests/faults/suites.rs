@@ -41,6 +41,29 @@ fn a_server_keeps_its_data_as_long_as_its_directory() {
 }
 
 #[test]
+fn a_configuration_file_replaces_the_flags() {
+    let [ignored, port] = free_ports();
+    let folder = Folder::with_script("");
+    let file =
+        format!("data-dir: 'here'\nlisten-client-urls: [\"http://127.0.0.1:{port}\"]\ncors:");
+    fs::write(folder.path().join("a.yaml"), file).unwrap();
+    let program =
+        format!("{START} start a {ignored} --config-file a.yaml; url=:{port}; put && test -d here");
+    folder.run(ONCE, &program, 0, "1 passed");
+}
+
+#[test]
+fn a_restart_does_not_excuse_a_lost_watch() {
+    let [port] = free_ports();
+    let program = format!(
+        r#"{START} start a {port}; send watch '{{"create_request":{{"key":"YQ=="}}}}'; grep -m1 compact_revision <&3
+        kill $!; wait $!; start a {port}"#
+    );
+    let folder = Folder::with_script("duration 60m\nafter first watch cancel-watches");
+    folder.run(ONCE, &program, 2, "exited before it recovered: lost-watch");
+}
+
+#[test]
 fn the_stand_in_can_be_switched_off() {
     let program = "put && test ! -e $TMPDIR/bin/etcd";
     Folder::with_script("").run(&format!("{ONCE} --no-stand-in"), program, 0, "1 passed");
@@ -74,7 +97,7 @@ fn a_server_that_cannot_start_says_why() {
     for (arguments, reason) in [
         (format!("{taken}"), "cannot listen on 127.0.0.1"),
         (format!("{free} --max-txn-ops many"), "--max-txn-ops: invalid digit"),
-        (format!("{free} --config-file a.yaml"), "give flags instead"),
+        (format!("{free} --config-file a.yaml"), "--config-file a.yaml: No such file"),
         (format!("{free} --initial-cluster-state existing"), "cannot join later"),
         (format!("{free} --initial-cluster b=http://h:1"), "lacks the name \"a\""),
     ] {
