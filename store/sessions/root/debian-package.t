@@ -81,7 +81,7 @@ directory.
   $ stop etcd && inside mv /var/lib/etcd/ /tmp/
   $ inside ETCDCTL_API=3 etcdctl snapshot restore etcd-1.bak --data-dir=/var/lib/etcd 2>restore.log
   $ inside setpriv --reuid etcd --regid etcd --clear-groups /usr/libexec/detcd/start 2>&1 | tail -1
-  *cannot use the data directory /var/lib/etcd: Permission denied* (glob)
+  *cannot use the data directory /var/lib/etcd: *Permission denied* (glob)
   [1]
   $ inside chown -R etcd.etcd /var/lib/etcd/ 2>/dev/null
   $ start_service && inside etcdctl get a --print-value-only

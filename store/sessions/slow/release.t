@@ -34,7 +34,7 @@ A container runtime would provide /etc/hosts and the devices.
 
 The image also has detcd-faults, which needs no shell to serve a cluster.
 
-  $ start faults chroot image /usr/local/bin/detcd-faults serve
+  $ start faults env -u TMPDIR chroot image /usr/local/bin/detcd-faults serve
   $ eventually grep -q '^# Ready' faults.log
   $ (. ./faults.log && chroot image /usr/local/bin/etcdctl put a 1)
   OK

@@ -16,6 +16,10 @@ pub fn merged(
     arguments: Vec<OsString>,
     variables: impl IntoIterator<Item = (String, String)>,
 ) -> Result<Vec<OsString>> {
+    // This flag works only alone.
+    if arguments == ["--version"] {
+        return Ok(arguments);
+    }
     let command = Cli::command();
     let mut flags: Vec<OsString> = Vec::new();
     for (name, value) in variables {
