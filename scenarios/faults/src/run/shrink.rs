@@ -7,6 +7,9 @@ use super::trial::Trial;
 use crate::Result;
 use crate::script::Step;
 
+const ROUNDS: u32 = 5;
+const ROUND_STEPS_MAX: usize = 3;
+
 impl Runner {
     /// Keeps the smallest failing run in `best`, so the caller can stop the search at any time.
     pub(super) async fn shrink(&self, failed: &Trial, best: &mut Option<Trial>) -> Result {
@@ -38,9 +41,8 @@ impl Runner {
         failed: &Trial,
     ) -> Result<(Vec<Step>, Option<u8>)> {
         let (mut best, mut tried) = ((trial.planned_steps(), None), Vec::new());
-        for steps in
-            [trial, failed].into_iter().flat_map(|it| [it.tied_steps.clone(), it.planned_steps()])
-        {
+        let small = [trial.tied_steps.clone(), self.in_rounds(trial), trial.planned_steps()];
+        for steps in small.into_iter().chain([failed.tied_steps.clone(), failed.planned_steps()]) {
             if best.1.unwrap_or(0) == self.options.replays {
                 break;
             } else if !tried.contains(&texts(&steps)) {
@@ -52,6 +54,18 @@ impl Runner {
             }
         }
         Ok(best)
+    }
+
+    /// Repeats a few steps within one run, because a failure may also need a race in the program.
+    fn in_rounds(&self, trial: &Trial) -> Vec<Step> {
+        let (mut steps, duration) = (trial.planned_steps(), self.limits.get().faults);
+        for round in (1..ROUNDS).filter(|_| trial.steps.len() <= ROUND_STEPS_MAX) {
+            let again = |(step, _): &(Step, _)| {
+                step.in_round((round, ROUNDS), duration, self.setup.members, trial.seed)
+            };
+            steps.extend(trial.steps.iter().filter_map(again));
+        }
+        steps
     }
 
     async fn replay(&self, steps: &[Step], failed: &Trial) -> Result<u8> {

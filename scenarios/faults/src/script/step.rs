@@ -3,13 +3,15 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use client_faults::{ClientFault, ClientFaultKind, Filter, Trigger};
+use client_faults::{ClientFault, ClientFaultKind, Filter, Trigger, ordinal};
 use scenario_language::{Cursor, LinkEnd, LinkFault, LinkFaultKind, Parsed, Scope, Split, Who};
 use sim_random::dice::Dice;
 use sim_random::{Stream, Streams};
 
 /// Parsed here, because a new variant of the public `CallError` would break its users.
 const DEADLINE_EXCEEDED: &str = "fail-call with deadline-exceeded";
+/// A prime, so that the rounds meet different calls of a loop.
+const ROUND_CALLS: u32 = 7;
 const CLUSTER_VERBS: [&str; 13] = [
     "kill",
     "restart",
@@ -108,6 +110,29 @@ impl Step {
         Self::parse(1, &format!("{trigger} {fault}"), members, seed).ok()
     }
 
+    /// The same fault in the later round `round` of `rounds`. Times wrap around at `duration`.
+    pub(crate) fn in_round(
+        &self,
+        (round, rounds): (u32, u32),
+        duration: Duration,
+        members: usize,
+        seed: u64,
+    ) -> Option<Self> {
+        let moment = match self.trigger.as_ref()? {
+            Trigger::At(time) => {
+                let millis = (*time + duration * round / rounds)
+                    .as_millis()
+                    .checked_rem(duration.as_millis())?;
+                format!("{millis}ms")
+            }
+            Trigger::On(number, _) | Trigger::After(number, _) => {
+                ordinal(u64::from(*number) + u64::from(round * ROUND_CALLS))
+            }
+        };
+        let (word, rest) = self.text.split_once(' ')?;
+        Self::parse(1, &format!("{word} {moment} {}", rest.split_once(' ')?.1), members, seed).ok()
+    }
+
     pub(crate) fn without_effect(&self, reason: &str) -> String {
         format!("the step `{}` had no effect: {reason}", self.text)
     }
@@ -149,4 +174,20 @@ fn cluster_fault(verb: &str, scope: &Scope<'_>, line: &mut Cursor<'_>) -> Parsed
         ("restore-snapshot", _) => ClusterFault::RestoreSnapshot { is_bumped: line.take("bumped") },
         _ => return line.error(format!("only the simulator supports `{verb}`")),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_later_round_has_a_later_trigger() {
+        for (first, later) in [
+            ("at 9s expire-lease", "at 3000ms expire-lease"),
+            ("on first put below /a lose-reply", "on 15th put below /a lose-reply"),
+        ] {
+            let step = Step::parse(1, first, 3, 0).unwrap();
+            assert_eq!(step.in_round((2, 5), Duration::from_secs(10), 3, 0).unwrap().text, later);
+        }
+    }
 }
