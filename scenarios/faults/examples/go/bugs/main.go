@@ -1,11 +1,10 @@
-// Command bugs runs one of eight small etcd services. Each has one client bug
-// that shows only when etcd has faults, and a twin without it.
-//
-//	ETCD_ENDPOINTS=host:port,... bugs NAME [fixed]
+// Command bugs holds eight small etcd services, each with one typical client
+// bug. "bugs NAME" runs a service with its bug, "bugs NAME fixed" without.
 package main
 
 import (
 	"context"
+	"crypto/rand"
 	"log"
 	"maps"
 	"os"
@@ -19,45 +18,42 @@ import (
 )
 
 var programs = map[string]func(ctx context.Context, cli *clientv3.Client, fixed bool){
-	"backup":    runBackup,
-	"clusterid": runClusterID,
-	"meter":     runMeter,
-	"queue":     runQueue,
-	"registry":  runRegistry,
-	"routes":    runRoutes,
-	"scheduler": runScheduler,
-	"shards":    runShards,
+	"invoices":  invoices,
+	"jobs":      jobs,
+	"meter":     meter,
+	"registry":  registry,
+	"releases":  releases,
+	"routes":    routes,
+	"scheduler": scheduler,
+	"tenants":   tenants,
 }
 
+// self names this process. It is different on every start.
+var self = strings.ToLower(rand.Text()[:10])
+
 func main() {
-	log.SetFlags(log.Ltime | log.Lmicroseconds)
 	args := os.Args[1:]
 	fixed := len(args) == 2 && args[1] == "fixed"
 	if (len(args) != 1 && !fixed) || programs[args[0]] == nil {
-		log.Fatalf("usage: bugs %s [fixed]", strings.Join(slices.Sorted(maps.Keys(programs)), "|"))
+		log.Fatalf("usage: bugs NAME [fixed], where NAME is one of %v", slices.Sorted(maps.Keys(programs)))
 	}
 	endpoints := os.Getenv("ETCD_ENDPOINTS")
 	if endpoints == "" {
 		log.Fatal("ETCD_ENDPOINTS is not set")
 	}
+	cli, err := clientv3.New(clientv3.Config{
+		Endpoints:            strings.Split(endpoints, ","),
+		DialKeepAliveTime:    10 * time.Second,
+		DialKeepAliveTimeout: 3 * time.Second,
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer cli.Close()
+	cli.KV = clientv3.NewKVFromKVClient(timedKV{clientv3.RetryKVClient(cli)}, cli)
 
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
-
-	var cli *clientv3.Client
-	err := retry(ctx, "connect", func() (err error) {
-		cli, err = clientv3.New(clientv3.Config{
-			Endpoints:            strings.Split(endpoints, ","),
-			DialKeepAliveTime:    10 * time.Second,
-			DialKeepAliveTimeout: 3 * time.Second,
-		})
-		return err
-	})
-	if err != nil {
-		return
-	}
-	defer cli.Close()
-
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -66,6 +62,6 @@ func main() {
 	<-ctx.Done()
 	select {
 	case <-done:
-	case <-time.After(callTimeout):
+	case <-time.After(requestTimeout):
 	}
 }

@@ -1,79 +1,52 @@
+// Meter adds batches of usage to a customer's total in a software transaction
+// (STM), and retries each batch until it is recorded.
+//
+// Bug: it takes an error to mean that nothing was written, although the
+// transaction may have committed and only the reply was lost.
+// Harm: a batch is added twice and the customer is overcharged.
+// Example: the same mistake in client libraries,
+// https://github.com/etcd-io/etcd/issues/18424
+
 package main
 
 import (
+	"cmp"
 	"context"
 	"log"
+	"math/rand/v2"
 	"strconv"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-const meterTotal = "/meter/total"
-
-// runMeter counts billable requests from three front ends in one shared total.
-//
-// Bug: an increment that returned an error is simply done again, although it
-// may have been applied. The twin records each request's number with the total.
-func runMeter(ctx context.Context, cli *clientv3.Client, fixed bool) {
-	instances(3, func(name string) {
-		for request := int64(1); sleep(ctx, 300*time.Millisecond); request++ {
-			err := retry(ctx, name, func() error {
-				if fixed {
-					return incrementOnce(ctx, cli, "/meter/applied/"+name, request)
+func meter(ctx context.Context, cli *clientv3.Client, fixed bool) {
+	const totalKey = "/meter/total"
+	lastBatchKey := "/meter/last-batch/" + self
+	for batch := 1; sleep(ctx, 200*time.Millisecond); batch++ {
+		units := 1 + rand.IntN(9)
+		add := func(stm concurrency.STM) error {
+			if fixed {
+				if stm.Get(lastBatchKey) == strconv.Itoa(batch) {
+					return nil
 				}
-				return increment(ctx, cli)
-			})
-			if err == nil {
-				log.Printf("%s: billed request %d", name, request)
+				stm.Put(lastBatchKey, strconv.Itoa(batch))
 			}
+			total, err := strconv.Atoi(cmp.Or(stm.Get(totalKey), "0"))
+			if err != nil {
+				return err
+			}
+			stm.Put(totalKey, strconv.Itoa(total+units))
+			return nil
 		}
-	})
-}
-
-func increment(ctx context.Context, cli *clientv3.Client) error {
-	for {
-		cur, err := get(ctx, cli, meterTotal)
-		if err != nil {
-			return err
-		}
-		total, rev, err := number(cur.Kvs)
-		if err != nil {
-			return err
-		}
-		resp, err := txn(ctx, cli, modifiedAt(meterTotal, rev),
-			clientv3.OpPut(meterTotal, strconv.FormatInt(total+1, 10)))
-		if err != nil || resp.Succeeded {
-			return err
-		}
-	}
-}
-
-func incrementOnce(ctx context.Context, cli *clientv3.Client, marker string, request int64) error {
-	for {
-		// The total is read first: an earlier attempt that lands after this
-		// read changes its revision, and one before it shows in the marker.
-		cur, err := get(ctx, cli, meterTotal)
-		if err != nil {
-			return err
-		}
-		total, rev, err := number(cur.Kvs)
-		if err != nil {
-			return err
-		}
-		mark, err := get(ctx, cli, marker)
-		if err != nil {
-			return err
-		}
-		applied, _, err := number(mark.Kvs)
-		if err != nil || applied >= request {
-			return err
-		}
-		resp, err := txn(ctx, cli, modifiedAt(meterTotal, rev),
-			clientv3.OpPut(meterTotal, strconv.FormatInt(total+1, 10)),
-			clientv3.OpPut(marker, strconv.FormatInt(request, 10)))
-		if err != nil || resp.Succeeded {
-			return err
+		for ; ctx.Err() == nil; sleep(ctx, retryDelay) {
+			_, err := concurrency.NewSTM(cli, add, concurrency.WithAbortContext(ctx))
+			if err == nil {
+				log.Printf("batch %d: recorded %d units", batch, units)
+				break
+			}
+			log.Printf("batch %d: %v", batch, err)
 		}
 	}
 }

@@ -1,35 +1,50 @@
+// Registry announces a service instance under a lease, so that callers can
+// find it for as long as it runs.
+//
+// Bug: when the keep-alive channel closes, it logs that and does not register
+// again.
+// Harm: after an outage longer than the lease, a healthy instance stays out of
+// the registry and gets no traffic until somebody restarts it.
+// Example: https://github.com/kitex-contrib/registry-etcd/issues/11
+
 package main
 
 import (
 	"context"
+	"fmt"
 	"log"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-// runRegistry announces three API servers for service discovery.
-//
-// Bug: a server registers only at start-up, and not again when its lease is
-// lost. The twin registers anew under a fresh lease.
-func runRegistry(ctx context.Context, cli *clientv3.Client, fixed bool) {
-	instances(3, func(name string) {
-		register := func() error {
-			return withSession(ctx, cli, 3, func(live context.Context, s *concurrency.Session) error {
-				err := put(live, cli, "/registry/api/"+name, name+":8080", clientv3.WithLease(s.Lease()))
-				if err != nil {
-					return err
-				}
-				log.Printf("%s: registered", name)
-				<-live.Done()
-				return nil
-			})
+func registry(ctx context.Context, cli *clientv3.Client, fixed bool) {
+	for ctx.Err() == nil {
+		leaseCtx, cancel := context.WithCancel(ctx)
+		renewals, err := register(leaseCtx, cli)
+		if err != nil {
+			log.Print("register: ", err)
+		} else {
+			for range renewals {
+			}
+			log.Print("keep-alive stopped")
+			if !fixed {
+				<-ctx.Done()
+			}
 		}
-		if fixed {
-			every(ctx, retryDelay, name, register)
-			return
-		}
-		retry(ctx, name, register)
-		<-ctx.Done()
-	})
+		cancel()
+		sleep(ctx, retryDelay)
+	}
+}
+
+func register(ctx context.Context, cli *clientv3.Client) (<-chan *clientv3.LeaseKeepAliveResponse, error) {
+	lease, err := grant(ctx, cli)
+	if err != nil {
+		return nil, err
+	}
+	key := fmt.Sprintf("/registry/api/%x", lease.ID)
+	if _, err := cli.Put(ctx, key, self+".example:8080", clientv3.WithLease(lease.ID)); err != nil {
+		return nil, err
+	}
+	log.Print("registered as ", key)
+	return cli.KeepAlive(ctx, lease.ID)
 }

@@ -1,127 +1,78 @@
+// Routes keeps a proxy's routing table in memory: it lists the routes, then
+// follows them with a watch. A built-in deployer keeps changing them.
+//
+// Bug: when the revision it needs has been compacted, it resumes at the oldest
+// revision that is left instead of listing again.
+// Harm: the changes in between are skipped, so the table lacks new routes and
+// keeps ones that were removed.
+// Example: the first version of https://github.com/cilium/cilium/pull/3011
+
 package main
 
 import (
 	"context"
-	"crypto/rand"
+	"fmt"
 	"log"
-	"maps"
-	"slices"
-	"strings"
-	"sync"
+	"math/rand/v2"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-const routesBackends = "/routes/backends/"
-
-// runRoutes rolls backends in and out while a proxy follows them with a watch
-// and publishes the table that it routes by.
-//
-// Bug: when the watch ends (compaction, lost leader) the proxy opens a new one
-// from the present and misses what lay between. The twin lists again first.
-func runRoutes(ctx context.Context, cli *clientv3.Client, fixed bool) {
-	p := &proxy{cli: cli}
-	var wg sync.WaitGroup
-	wg.Go(func() { every(ctx, 500*time.Millisecond, "deploy", func() error { return rollBackends(ctx, cli) }) })
-	wg.Go(func() { every(ctx, 500*time.Millisecond, "publish", func() error { return p.publish(ctx) }) })
-	defer wg.Wait()
-
-	var from int64
-	list := func() (err error) {
-		from, err = p.list(ctx)
-		return err
-	}
-	retry(ctx, "list", list)
-	for ctx.Err() == nil {
-		p.follow(ctx, from)
-		sleep(ctx, retryDelay)
-		if fixed {
-			retry(ctx, "list", list)
-		} else {
-			from = 0
-		}
-	}
-}
-
-// rollBackends adds a backend, or retires the oldest if there are over five.
-func rollBackends(ctx context.Context, cli *clientv3.Client) error {
-	resp, err := get(ctx, cli, routesBackends, clientv3.WithPrefix(),
-		clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
-	if err != nil {
-		return err
-	}
-	if len(resp.Kvs) > 5 {
-		_, err := del(ctx, cli, string(resp.Kvs[0].Key))
-		return err
-	}
-	id := rand.Text()[:8]
-	return put(ctx, cli, routesBackends+id, id+":8080")
-}
-
-type proxy struct {
-	cli *clientv3.Client
-
-	mu       sync.Mutex
-	backends map[string]string
-}
-
-// list replaces the table and returns the revision to watch from.
-func (p *proxy) list(ctx context.Context) (int64, error) {
-	resp, err := get(ctx, p.cli, routesBackends, clientv3.WithPrefix())
-	if err != nil {
-		return 0, err
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.backends = make(map[string]string)
-	for _, kv := range resp.Kvs {
-		p.backends[string(kv.Key)] = string(kv.Value)
-	}
-	return resp.Header.Revision + 1, nil
-}
-
-// follow applies changes to the table until the watch ends.
-func (p *proxy) follow(ctx context.Context, from int64) {
-	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
-	defer cancel()
-	for resp := range p.cli.Watch(ctx, routesBackends, clientv3.WithPrefix(), clientv3.WithRev(from)) {
-		if err := resp.Err(); err != nil {
-			log.Printf("watch: %v", err)
-			return
-		}
-		p.mu.Lock()
-		for _, ev := range resp.Events {
-			if ev.Type == clientv3.EventTypeDelete {
-				delete(p.backends, string(ev.Kv.Key))
-			} else {
-				p.backends[string(ev.Kv.Key)] = string(ev.Kv.Value)
+func routes(ctx context.Context, cli *clientv3.Client, fixed bool) {
+	go deployRoutes(ctx, cli)
+	table := map[string]string{}
+	var next int64 // The next revision to apply; 0 if the table must be loaded.
+	for ; ctx.Err() == nil; sleep(ctx, retryDelay) {
+		if next == 0 {
+			list, err := cli.Get(ctx, "/routes/", clientv3.WithPrefix())
+			if err != nil {
+				log.Print("list: ", err)
+				continue
 			}
+			clear(table)
+			for _, kv := range list.Kvs {
+				table[string(kv.Key)] = string(kv.Value)
+			}
+			next = list.Header.Revision + 1
+			log.Print("routing table: ", table)
 		}
-		p.mu.Unlock()
+		watchCtx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
+		for resp := range cli.Watch(watchCtx, "/routes/", clientv3.WithPrefix(), clientv3.WithRev(next)) {
+			if resp.CompactRevision != 0 {
+				if fixed {
+					next = 0
+				} else {
+					next = resp.CompactRevision
+				}
+			}
+			if err := resp.Err(); err != nil {
+				log.Print("watch: ", err)
+				break
+			}
+			for _, ev := range resp.Events {
+				if ev.Type == clientv3.EventTypeDelete {
+					delete(table, string(ev.Kv.Key))
+				} else {
+					table[string(ev.Kv.Key)] = string(ev.Kv.Value)
+				}
+				next = ev.Kv.ModRevision + 1
+			}
+			log.Print("routing table: ", table)
+		}
+		cancel()
 	}
 }
 
-// publish brings the proxy's status key in line with its table.
-func (p *proxy) publish(ctx context.Context) error {
-	key := "/routes/active/" + processID
-	cur, err := get(ctx, p.cli, key)
-	if err != nil {
-		return err
+func deployRoutes(ctx context.Context, cli *clientv3.Client) {
+	for n := 1; sleep(ctx, 250*time.Millisecond); n++ {
+		key := fmt.Sprintf("/routes/app%02d", rand.IntN(20))
+		op := clientv3.OpPut(key, fmt.Sprintf("%s-%d", self, n))
+		if rand.IntN(3) == 0 {
+			op = clientv3.OpDelete(key)
+		}
+		if _, err := cli.Do(ctx, op); err != nil {
+			log.Print("deploy: ", err)
+		}
 	}
-	p.mu.Lock()
-	table := strings.Join(slices.Sorted(maps.Values(p.backends)), ",")
-	p.mu.Unlock()
-
-	var published string
-	var rev int64
-	if len(cur.Kvs) > 0 {
-		published, rev = string(cur.Kvs[0].Value), cur.Kvs[0].ModRevision
-	}
-	if table == published {
-		return nil
-	}
-	log.Printf("routing to %s", table)
-	_, err = txn(ctx, p.cli, modifiedAt(key, rev), clientv3.OpPut(key, table))
-	return err
 }

@@ -1,8 +1,16 @@
+// Scheduler elects one of its copies, which then orders a run of a periodic
+// task twice a second.
+//
+// Bug: once Campaign has returned, it believes that it leads for good. It
+// never looks at its session or its election key again.
+// Harm: after its lease expires a second copy is elected, and from then on
+// both order runs.
+// Source: general knowledge; see also https://github.com/mailgun/holster/pull/36
+
 package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log"
 	"time"
@@ -11,53 +19,35 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-const schedulerPlan = "/scheduler/plan"
-
-// runScheduler elects one of three schedulers to publish the placement plan.
-//
-// Bug: the winner takes itself for the leader for good, even after its session
-// has expired. The twin steps down, and fences each write with its election key.
-func runScheduler(ctx context.Context, cli *clientv3.Client, fixed bool) {
-	instances(3, func(name string) {
-		every(ctx, retryDelay, name, func() error {
-			return withSession(ctx, cli, 3, func(live context.Context, s *concurrency.Session) error {
-				election := concurrency.NewElection(s, "/scheduler/leader")
-				if err := election.Campaign(clientv3.WithRequireLeader(live), name); err != nil {
-					return err
-				}
-				log.Printf("%s: elected", name)
-				if fixed {
-					return leadFenced(live, cli, election, name)
-				}
-				lead(ctx, cli, name)
-				return nil
-			})
+func scheduler(ctx context.Context, cli *clientv3.Client, fixed bool) {
+	for ; ctx.Err() == nil; sleep(ctx, retryDelay) {
+		err := withSession(ctx, cli, func(sessionCtx context.Context, s *concurrency.Session) error {
+			e := concurrency.NewElection(s, "/scheduler/election")
+			if err := e.Campaign(sessionCtx, self); err != nil {
+				return err
+			}
+			log.Print("elected")
+			if fixed {
+				return orderRuns(sessionCtx, cli, clientv3.Compare(clientv3.CreateRevision(e.Key()), "=", e.Rev()))
+			}
+			return orderRuns(ctx, cli)
 		})
-	})
+		log.Print("session ended: ", err)
+	}
 }
 
-func plan(name string, round int) string {
-	return fmt.Sprintf("round %d by %s", round, name)
-}
-
-func lead(ctx context.Context, cli *clientv3.Client, name string) {
-	round := 0
-	every(ctx, 300*time.Millisecond, name, func() error {
-		round++
-		return put(ctx, cli, schedulerPlan, plan(name, round))
-	})
-}
-
-func leadFenced(ctx context.Context, cli *clientv3.Client, election *concurrency.Election, name string) error {
-	for round := 1; sleep(ctx, 300*time.Millisecond); round++ {
-		resp, err := txn(ctx, cli, createdAt(election.Key(), election.Rev()),
-			clientv3.OpPut(schedulerPlan, plan(name, round)))
-		if err != nil {
-			// Ending the term keeps a late write from replacing a newer plan.
-			return err
-		}
-		if !resp.Succeeded {
-			return errors.New("no longer the leader")
+// orderRuns orders runs until ctx ends or a condition no longer holds.
+func orderRuns(ctx context.Context, cli *clientv3.Client, conditions ...clientv3.Cmp) error {
+	for sleep(ctx, 500*time.Millisecond) {
+		key := fmt.Sprintf("/scheduler/runs/%d-%s", time.Now().UnixMilli(), self)
+		resp, err := cli.Txn(ctx).If(conditions...).Then(clientv3.OpPut(key, "send-reminders")).Commit()
+		switch {
+		case err != nil:
+			log.Print("order run: ", err)
+		case !resp.Succeeded:
+			return concurrency.ErrElectionNotLeader
+		default:
+			log.Print("ordered ", key)
 		}
 	}
 	return ctx.Err()
