@@ -119,7 +119,7 @@ impl Conduct {
         let current = self.items.get(&id).map(|it| it.stage.clone()).unwrap_or_default();
         let (stage, _) = self.changed_items.entry(id).or_insert((current, shown(&kv.key)));
         if stage.len() < STAGE_KEYS_MAX || stage.contains_key(&pattern) {
-            stage.insert(pattern, new.map(|it| Shape::of(&it.value).pattern));
+            stage.insert(pattern, new.map(|it| Shape::of_value(&it.value)));
         }
     }
 
@@ -201,7 +201,7 @@ impl Conduct {
                 self.failed_reads.insert(range, now);
                 continue;
             }
-            self.failed_reads.remove(&range);
+            self.failed_reads.retain(|it, _| !it.contains(&range.key) && !range.contains(&it.key));
             if let Some(values) = self.values.get_mut(&Shape::of(&range.key).pattern) {
                 values.is_read = true;
             }

@@ -28,9 +28,13 @@ impl Habits {
         self.0.push(run);
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// The findings about a run whose faults ended at `calm`. The program may still resolve `stalled-work`.
     pub fn broken_by(&self, run: &Conduct, calm: Duration, recovery: Duration) -> Vec<Finding> {
-        if self.0.is_empty() || self.0.iter().chain([run]).any(|it| it.is_incomplete) {
+        if !self.can_judge(run) {
             return Vec::new();
         }
         let lost = self.lost_value(run).map(|(at, message)| {
@@ -49,14 +53,20 @@ impl Habits {
     }
 
     /// Each check, and whether the program has a habit that it judges.
-    pub fn chances(&self, recovery: Duration) -> Vec<(&'static str, bool)> {
-        let Some(first) = self.0.first() else { return Vec::new() };
+    pub fn chances(&self, run: &Conduct, recovery: Duration) -> Vec<(&'static str, bool)> {
+        let Some(first) = self.0.first().filter(|_| self.can_judge(run)) else {
+            return Self::CHECKS.map(|check| (check, false)).into();
+        };
         let has_value = first.values.iter().any(|(pattern, values)| {
             self.only_rises(pattern) || (values.is_read && self.is_constant(pattern))
         });
         let has_work = first.exits.keys().any(|it| !it.is_empty() && self.is_passing(it, recovery))
             || first.beats.keys().any(|it| self.is_steady(it, recovery));
         vec![(Self::LOST_VALUE, has_value), (Self::STALLED_WORK, has_work)]
+    }
+
+    fn can_judge(&self, run: &Conduct) -> bool {
+        !self.0.is_empty() && !self.0.iter().chain([run]).any(|it| it.is_incomplete)
     }
 
     fn only_rises(&self, pattern: &str) -> bool {
@@ -109,7 +119,7 @@ impl Habits {
 
     fn ceased(&self, run: &Conduct, calm: Duration, limit: Duration) -> Option<(Duration, String)> {
         // Other keys may have taken over, such as those of another leader.
-        let is_new = |beat| !self.0.iter().any(|usual| usual.beats.contains_key(beat));
+        let is_new = |beat| !self.is_steady(beat, limit);
         let has_moved = run
             .beats
             .iter()
@@ -130,11 +140,14 @@ impl Habits {
 /// Whether every item soon leaves `stage`.
 fn is_passing(run: &Conduct, stage: &Stage, limit: Duration) -> bool {
     let Some(exits) = run.exits.get(stage) else { return false };
-    let staying = run.items.values().filter(|it| it.stage == *stage);
-    let longest = staying.map(|it| run.lasted - it.since).fold(exits.longest_stay, Duration::max);
     // A cycle may end, for example with its session. Only its clean-up is still due then.
     let may_end = exits.is_revisited && exits.has_put;
-    exits.count >= EVIDENCE_MIN && !may_end && longest * MARGIN <= run.lasted.min(limit)
+    if exits.count < EVIDENCE_MIN || may_end {
+        return false;
+    }
+    let staying = run.items.values().filter(|it| it.stage == *stage);
+    let longest = staying.map(|it| run.lasted - it.since).fold(exits.longest_stay, Duration::max);
+    longest * MARGIN <= run.lasted.min(limit)
 }
 
 fn is_steady(run: &Conduct, beat: &Beat, limit: Duration) -> bool {
@@ -218,6 +231,8 @@ mod tests {
         expect(until(ROUNDS), until(5), Some("no longer changes /alice"));
         expect(until(15), until(5), None);
         expect(until(ROUNDS), |n| format!("/{}={n}", if n < 5 { "alice" } else { "bob" }), None);
+        let standby = move |n| if n == 0 { "/bob=x".to_owned() } else { until(ROUNDS)(n) };
+        expect(standby, |n| format!("/{}={n}", if n < 5 { "alice" } else { "bob" }), None);
     }
 
     #[test]

@@ -28,10 +28,6 @@ pub(super) struct Locks {
     losses: BTreeMap<Bytes, i64>,
     unprotected: BTreeSet<Bytes>,
     suspects: BTreeMap<Bytes, Finding>,
-    /// The locks that a worker may wrongly believe to hold, after a loss or an unconfirmed release. Each has the
-    /// revision of its latest confirmed release without a comparison, if nobody has taken it since.
-    doubtful: BTreeMap<Bytes, Option<i64>>,
-    foreign_release: Option<Finding>,
 }
 
 /// The key and the lease of a request for a lock. Client-side locks create a key with a lease if it is missing.
@@ -77,7 +73,6 @@ impl Locks {
             self.released.len(),
             self.unprotected.len(),
             self.suspects.len(),
-            self.doubtful.len(),
         ];
         if sizes.iter().any(|size| *size >= TRACKED_MAX) {
             *self = Self::default();
@@ -108,7 +103,6 @@ impl Locks {
                 return;
             }
             self.losses.remove(&key);
-            self.doubtful.entry(key.clone()).and_modify(|it| *it = None);
             self.claims.insert(key, lease);
         }
     }
@@ -124,7 +118,6 @@ impl Locks {
             self.claims.remove(&kv.key);
         } else {
             self.losses.insert(kv.key.clone(), keys.revision);
-            self.doubtful.insert(kv.key.clone(), None);
         }
     }
 
@@ -163,35 +156,8 @@ impl Locks {
         }
     }
 
-    /// Calls do not say which worker releases a lock. But if one releases the lock of another, the owner's release
-    /// finds nothing.
-    pub(super) fn ended(&mut self, exchange: &Exchange, now: Duration) {
-        let (Call::Single(Operation::RequestDeleteRange(delete)), Some(reply)) =
-            (&exchange.call, &exchange.reply)
-        else {
-            return;
-        };
-        if !self.names.contains(&delete.key) {
-            return;
-        } else if !exchange.is_confirmed() {
-            self.doubtful.entry(delete.key.clone()).or_default();
-            return;
-        }
-        match (self.doubtful.get_mut(&delete.key), reply.deleted) {
-            (Some(released), Some(1)) => *released = Some(reply.revision),
-            (Some(Some(revision)), Some(0)) => {
-                let message = format!(
-                    "the program deleted the lock {} at revision {revision} without a comparison, while another worker held it",
-                    shown(&delete.key)
-                );
-                self.foreign_release.get_or_insert(Check::UnfencedWrite.finding(now, message));
-            }
-            _ => {}
-        }
-    }
-
     pub(super) fn finding(&self) -> Option<Finding> {
         let suspect = self.suspects.iter().find(|(it, _)| !self.unprotected.contains(*it));
-        suspect.map(|(_, finding)| finding).or(self.foreign_release.as_ref()).cloned()
+        suspect.map(|(_, finding)| finding.clone())
     }
 }

@@ -278,7 +278,7 @@ impl Monitor {
                 }
                 Operation::RequestRange(read) if !read.count_only => {
                     let revision = if read.revision > 0 { read.revision } else { reply.revision };
-                    client.watches.read(KeyRange::new(&read.key, &read.range_end), revision, now);
+                    client.watches.read(KeyRange::new(&read.key, &read.range_end), revision);
                 }
                 _ => {}
             }
@@ -292,7 +292,6 @@ impl Monitor {
         let client = self.clients.entry(ends.client).or_default();
         client.repeats.ended(exchange, &self.keys, now);
         client.updates.ended(exchange, now);
-        client.locks.ended(exchange, now);
         if let Some(conduct) = &mut self.conduct {
             conduct.ended(exchange, now);
         }

@@ -19,8 +19,6 @@ use crate::key_range::{KeyRange, shown};
 const INCIDENTS_MAX: usize = 10_000;
 /// A later watcher does not count as the replacement of a closed one.
 const REOPEN_WINDOW: Duration = Duration::from_secs(2);
-/// A range that the client has read this often is polled.
-const POLLS_MIN: u32 = 3;
 
 struct Watcher {
     range: KeyRange,
@@ -30,8 +28,6 @@ struct Watcher {
     /// A resumed watcher keeps the time of the original.
     created: Duration,
     requested: Duration,
-    /// Whether the original began right after the revision of a read.
-    continues_read: bool,
 }
 
 #[derive(Default)]
@@ -60,16 +56,6 @@ struct Gap {
     /// The changes before this revision are known to be harmless.
     checked: Cell<i64>,
     at: Duration,
-    /// The client has given up a revision that it cared about. Its polls then probably serve another part of the program.
-    ignores_polls: bool,
-}
-
-#[derive(Default)]
-struct Reads {
-    /// The highest revision.
-    revision: i64,
-    count: u32,
-    polled_since: Option<Duration>,
 }
 
 /// The meaning of a response for its watcher.
@@ -90,7 +76,8 @@ pub(super) struct Watches {
     pub(super) has_broken: bool,
     /// For each resumed watcher, its range and the revisions that it had not received.
     outages: Vec<(KeyRange, Range<i64>)>,
-    reads: BTreeMap<KeyRange, Reads>,
+    /// The highest revision at which the client has read each range.
+    reads: BTreeMap<KeyRange, i64>,
 }
 
 impl Watches {
@@ -131,12 +118,8 @@ impl Watches {
                 position: start - 1,
                 created: now,
                 requested,
-                continues_read: self
-                    .reads
-                    .get(&range)
-                    .is_some_and(|it| it.revision + 1 == create.start_revision),
             };
-            self.resume(&mut watcher, create.start_revision > 0, revision, now);
+            self.resume(&mut watcher, revision, now);
             self.streams.get_mut(&id)?.open.insert(response.watch_id, watcher);
             return Some((range, News::Created { start }));
         }
@@ -157,7 +140,7 @@ impl Watches {
     }
 
     /// Pairs a new watcher with a broken one. If several fit, the pair with the smallest gap is the most likely.
-    fn resume(&mut self, new: &mut Watcher, has_start: bool, revision: i64, now: Duration) {
+    fn resume(&mut self, new: &mut Watcher, revision: i64, now: Duration) {
         let distance = |old: i64| (old < new.position, old.abs_diff(new.position));
         let fitting =
             self.broken.iter().enumerate().filter(|(_, it)| it.watcher.range == new.range);
@@ -166,7 +149,7 @@ impl Watches {
             if let Some((old, closed)) = self.closed.remove(&new.range)
                 && now < closed.at + REOPEN_WINDOW
             {
-                return self.add_gap(old, has_start, closed.revision.min(new.position), now);
+                return self.add_gap(old, closed.revision.min(new.position), now);
             }
             // An unrelated watcher may have been paired first.
             return self
@@ -174,24 +157,17 @@ impl Watches {
                 .retain(|it| it.watcher.range != new.range || it.revisions.start <= new.position);
         };
         let old = self.broken.remove(index).watcher;
-        (new.created, new.continues_read) = (old.created, old.continues_read);
+        new.created = old.created;
         if self.outages.len() < INCIDENTS_MAX {
             self.outages.push((old.range.clone(), old.position + 1..revision + 1));
         }
-        self.add_gap(old, has_start, new.position, now);
+        self.add_gap(old, new.position, now);
     }
 
-    fn add_gap(&mut self, watcher: Watcher, has_start: bool, last: i64, at: Duration) {
+    fn add_gap(&mut self, watcher: Watcher, last: i64, at: Duration) {
         let revisions = watcher.position + 1..last + 1;
         if !revisions.is_empty() && self.gaps.len() < INCIDENTS_MAX {
-            let ignores_polls = watcher.continues_read && !has_start;
-            self.gaps.push(Gap {
-                watcher,
-                checked: revisions.start.into(),
-                revisions,
-                at,
-                ignores_polls,
-            });
+            self.gaps.push(Gap { watcher, checked: revisions.start.into(), revisions, at });
         }
     }
 
@@ -225,7 +201,7 @@ impl Watches {
         self.broken.retain(|it| it.at < since);
     }
 
-    pub(super) fn read(&mut self, range: KeyRange, revision: i64, now: Duration) {
+    pub(super) fn read(&mut self, range: KeyRange, revision: i64) {
         // A client that waits for one key may find its answer in this read.
         if range.is_single() {
             self.broken.retain(|it| it.watcher.range != range);
@@ -234,18 +210,13 @@ impl Watches {
             *self = Self { streams: std::mem::take(&mut self.streams), ..Self::default() };
         }
         let known = self.reads.entry(range).or_default();
-        (known.revision, known.count) =
-            (revision.max(known.revision), known.count.saturating_add(1));
-        if known.count == POLLS_MIN {
-            known.polled_since = Some(now);
-        }
+        *known = revision.max(*known);
     }
 
     /// Later revisions will be used again, for other changes.
     pub(super) fn rewind(&mut self, revision: i64) {
         let positions = self.broken.iter_mut().map(|it| &mut it.watcher.position);
-        let reads = self.reads.values_mut().map(|it| &mut it.revision);
-        positions.chain(reads).for_each(|it| *it = revision.min(*it));
+        positions.chain(self.reads.values_mut()).for_each(|it| *it = revision.min(*it));
         self.gaps.retain(|gap| gap.revisions.end <= revision);
     }
 
@@ -287,10 +258,10 @@ impl Watches {
 
     pub(super) fn gap(&self, keys: &Keys, locks: &Locks) -> Option<Finding> {
         self.gaps.iter().filter(|gap| !locks.is_lock(&gap.watcher.range.key)).find_map(|gap| {
-            let Gap { watcher, revisions, checked, at, .. } = gap;
+            let Gap { watcher, revisions, checked, at } = gap;
             let changes = keys.changes(checked.get()..revisions.end);
             let mut changes = changes.inspect(|it| checked.set(it.revision));
-            let missed = changes.find(|it| self.has_missed(gap, it))?;
+            let missed = changes.find(|it| self.has_missed(watcher, it))?;
             let message = format!(
                 "the watch of {} ended at revision {} and resumed too late, so the program missed the {} of {} at revision {}",
                 watcher.range,
@@ -303,9 +274,7 @@ impl Watches {
         })
     }
 
-    fn has_missed(&self, gap: &Gap, change: &Change) -> bool {
-        let watcher = &gap.watcher;
-        let is_poll = |it: &Reads| it.polled_since.is_some_and(|since| since < gap.at);
+    fn has_missed(&self, watcher: &Watcher, change: &Change) -> bool {
         let filter = if change.is_delete { FilterType::Nodelete } else { FilterType::Noput };
         watcher.range.contains(&change.key)
             && !watcher.filters.contains(&filter.into())
@@ -313,8 +282,7 @@ impl Watches {
                 .reads
                 .range(..KeyRange::after(&change.key))
                 .rev()
-                .filter(|(_, it)| !(gap.ignores_polls && is_poll(it)))
-                .any(|(range, it)| it.revision >= change.revision && range.contains(&change.key))
+                .any(|(range, at)| *at >= change.revision && range.contains(&change.key))
     }
 
     pub(super) fn leak(&self, locks: &Locks, journal: &Journal) -> Option<Finding> {
@@ -334,49 +302,5 @@ fn cause(response: &WatchResponse) -> String {
     match response.compact_revision {
         0 => format!("cancelled: {}", shown(response.cancel_reason.as_bytes())),
         revision => format!("compacted at revision {revision}"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use detcd_api::etcdserverpb::ResponseHeader;
-    use detcd_api::mvccpb::KeyValue;
-
-    use super::*;
-
-    /// The key changes at revision 2, between two watchers, and the last read is at that revision.
-    fn has_gap(starts: [i64; 2], earlier_reads: u32) -> bool {
-        let (mut watches, mut keys) = (Watches::default(), Keys::default());
-        let range = KeyRange::new(b"a", b"b");
-        (0..earlier_reads).for_each(|_| watches.read(range.clone(), 1, Duration::ZERO));
-        for (revision, start_revision) in (1..).zip(starts) {
-            let now = Moment { at: Duration::from_secs(1), revision, has_fault: false };
-            let create =
-                WatchCreateRequest { start_revision, ..WatchCreateRequest::between("a", "b") };
-            let header = Some(ResponseHeader { revision, ..ResponseHeader::default() });
-            watches.requested(0, &RequestUnion::CreateRequest(create), now);
-            watches.answered(
-                0,
-                &WatchResponse { header, created: true, ..WatchResponse::default() },
-                now.at,
-            );
-            watches.ended(0, Some("reset"), now);
-        }
-        keys.apply(KeyValue {
-            key: "a".into(),
-            mod_revision: 2,
-            version: 1,
-            ..KeyValue::default()
-        });
-        watches.read(range, 2, Duration::from_secs(2));
-        watches.gap(&keys, &Locks::default()).is_some()
-    }
-
-    #[test]
-    fn polls_do_not_excuse_a_watch_that_gives_up_its_revision() {
-        assert!(has_gap([2, 0], POLLS_MIN));
-        assert!(!has_gap([2, 0], 1));
-        assert!(!has_gap([2, 3], POLLS_MIN));
-        assert!(!has_gap([0, 0], POLLS_MIN));
     }
 }

@@ -11,14 +11,21 @@ use crate::Result;
 impl Runner {
     /// Returns false if the run is no model for others.
     pub(super) fn learn(&self, trial: Trial) -> bool {
+        if trial.verdict != Verdict::Pass {
+            say!("a run without faults did not pass, so it is no model for the runs with faults");
+        }
         let conduct = trial.conduct.filter(|_| trial.verdict == Verdict::Pass);
         conduct.map(|(it, _)| Rc::make_mut(&mut self.habits.borrow_mut()).learn(it)).is_some()
     }
 
     /// Adds the findings of the comparison to `trial`.
     pub(super) async fn compare(&self, trial: &mut Trial) -> Result {
-        if trial.conduct.is_some() {
-            let chances = self.habits.borrow().chances(self.limits.get().recovery);
+        // The calls of kube-apiserver are not those of the program.
+        if trial.kubernetes.is_some() || self.habits.borrow().is_empty() {
+            return Ok(());
+        }
+        if let Some((conduct, _)) = &trial.conduct {
+            let chances = self.habits.borrow().chances(conduct, self.limits.get().recovery);
             trial
                 .chances
                 .extend(chances.into_iter().filter(|(it, _)| !self.options.common.ignores(it)));
@@ -38,6 +45,11 @@ impl Runner {
             if !trial.findings.is_empty() {
                 trial.verdict = Verdict::Violation;
             }
+        } else {
+            let doubt =
+                "the run differs from the short runs without faults, but the long one did not pass";
+            trial.findings.push(Finding::new("run validity", doubt.to_owned()));
+            trial.verdict = Verdict::Inconclusive;
         }
         Ok(())
     }

@@ -108,7 +108,8 @@ pub(crate) fn draw_aimed(
     let steps = lines.iter().map(|line| Step::parse(1, line, members, seed));
     let mut steps: Vec<Step> = steps.collect::<Result<_, _>>()?;
     steps.retain(|step| kinds.iter().any(|kind| kind.0 == step.verb) && dice.percent(60));
-    Ok(steps)
+    // These steps make a program start over, which hides the bugs that need it to go on undisturbed.
+    Ok(if dice.percent(50) { steps } else { Vec::new() })
 }
 
 #[cfg(test)]

@@ -105,17 +105,3 @@ fn a_service_is_compared_with_its_runs_without_faults() {
     Folder::with_program(command.args(["--start-when", "key b exists"]), program);
     Folder::with_script("duration 100ms").expect(&mut command, 1, "lost-value: a fell from 4 to 1");
 }
-
-#[test]
-fn a_lost_lock_must_not_be_deleted() {
-    let program = r#"claim() {
-            post lease/grant '{"TTL":600,"ID":'$1'}'
-            post kv/txn '{"compare":[{"key":"YQ==","target":"CREATE","create_revision":0}],
-                "success":[{"request_put":{"key":"YQ==","lease":'$1'}}]}'
-        }
-        release() { post kv/deleterange '{"key":"YQ=="}'; }
-        claim 1; claim 2; claim 3; release"#;
-    let folder = Folder::with_script("duration 60m\nafter second txn expire-lease");
-    folder.run(ONCE, program, 0, "1 passed");
-    folder.run(ONCE, &format!("{program}; release"), 1, "while another worker held it");
-}

@@ -4,8 +4,8 @@
 // Bug: it takes an error to mean that nothing was written, although the
 // transaction may have committed and only the reply was lost.
 // Harm: a batch is added twice and the customer is overcharged.
-// Example: the same mistake in client libraries,
-// https://github.com/etcd-io/etcd/issues/18424
+// Example: the same mistake in a client library,
+// https://github.com/etcd-io/jetcd/issues/1444
 
 package main
 
