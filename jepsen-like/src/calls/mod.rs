@@ -2,7 +2,7 @@
 //!
 //! The order of the committed log is known, so unknown outcomes need no search. The model executes the log. An answer
 //! is right if the model gives it in one of the states between the call and its return. A simulated run reads the log
-//! from its members. On a real cluster, a single [sequential](sequential) caller's own writes are the log.
+//! from its members. On a real cluster, a single [sequential] caller's own writes are the log.
 
 mod bulk_write;
 mod caller;
