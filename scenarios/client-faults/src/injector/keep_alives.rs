@@ -13,6 +13,7 @@ use super::{Ends, Injector, Ongoing};
 use crate::Upstream;
 use crate::call::Call;
 use crate::frames::{self, Item};
+use crate::monitor::Sender;
 
 impl Injector {
     /// A gRPC stream cannot lose single messages. So the keep-alives arrive after the fault, as over a link that has
@@ -47,7 +48,8 @@ impl Injector {
 
     async fn pass_keep_alive(self, ends: Ends, item: Item) -> Item {
         if let Some(LeaseKeepAliveRequest { id }) = frames::decode(&item) {
-            let exchange = self.monitor(|it| it.began(ends, Call::KeepAlive(id)));
+            let exchange =
+                self.monitor(|it| it.began(ends, Sender::default(), Call::KeepAlive(id)));
             self.fire(Phase::Request, &exchange.call).await;
             if self.state().keep_alive_faults > 0 {
                 self.state().held_keep_alives += 1;

@@ -79,7 +79,20 @@ impl Injector {
         request: Request<Body>,
         upstream: &Upstream,
     ) -> BoxFuture<'static, Response<Body>> {
+        self.relay_from(0, ends, request, upstream)
+    }
+
+    /// Like [`Self::relay`], for a client with several processes. The checks then know which of them holds a lock, or
+    /// retries a write.
+    pub fn relay_from(
+        &self,
+        process: u32,
+        ends: Ends,
+        request: Request<Body>,
+        upstream: &Upstream,
+    ) -> BoxFuture<'static, Response<Body>> {
         self.start_clock();
+        let sender = self.monitor(|it| it.sender(process));
         let (this, upstream) = (self.clone(), upstream.clone());
         match request.uri().path() {
             "/etcdserverpb.Watch/Watch" => Box::pin(this.relay_watches(ends, request, upstream)),
@@ -89,7 +102,7 @@ impl Injector {
             "/etcdserverpb.Maintenance/Snapshot"
             | "/v3electionpb.Election/Observe"
             | "/grpc.health.v1.Health/Watch" => upstream.send(request),
-            _ => Box::pin(this.relay_unary(ends, request, upstream)),
+            _ => Box::pin(this.relay_unary(ends, sender, request, upstream)),
         }
     }
 

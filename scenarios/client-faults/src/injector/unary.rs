@@ -14,7 +14,7 @@ use super::steps::Phase;
 use super::{Ends, Injector, Ongoing, State};
 use crate::call::{Call, Reply};
 use crate::frames::{self, Item};
-use crate::monitor::Exchange;
+use crate::monitor::{Exchange, Sender};
 use crate::{Effect, Filter, Upstream};
 
 /// A failed call takes at least this long. The calls of concurrent workers then overlap, which `no-backoff` relies on.
@@ -81,6 +81,7 @@ impl Injector {
     pub(super) async fn relay_unary(
         self,
         ends: Ends,
+        sender: Sender,
         request: Request<Body>,
         upstream: Upstream,
     ) -> Response<Body> {
@@ -90,7 +91,7 @@ impl Injector {
         let first = rest.next().await;
         let call = first.as_ref().and_then(|item| Call::decode(&method, item));
         let call = call.unwrap_or_else(|| Call::Other(method.clone()));
-        let mut pending = Pending(self.clone(), self.monitor(|it| it.began(ends, call)));
+        let mut pending = Pending(self.clone(), self.monitor(|it| it.began(ends, sender, call)));
         let exchange = &mut pending.1;
 
         self.fire(Phase::Request, &exchange.call).await;

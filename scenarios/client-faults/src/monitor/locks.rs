@@ -1,6 +1,6 @@
 //! The check `unfenced-write`.
 //!
-//! Calls do not say which writes a lock protects. This check assumes that a lock protects a directory, unless the client
+//! Calls do not say which writes a lock protects. This check assumes that a lock protects a directory, unless a process
 //! also writes to that directory while it has no lock.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,22 +12,27 @@ use detcd_api::etcdserverpb::request_op::Request as Operation;
 use detcd_api::mvccpb::KeyValue;
 use reports::Finding;
 
-use super::{Check, Exchange, Keys, TRACKED_MAX};
+use super::senders::of_key;
+use super::{Check, Exchange, Keys, Sender, TRACKED_MAX};
 use crate::call::{Call, range_of};
 use crate::key_range::{KeyRange, directory, shown};
 
 #[derive(Default)]
 pub(super) struct Locks {
-    /// The keys of the locks that the client has asked for and not released, with their leases.
-    claims: BTreeMap<Bytes, i64>,
+    /// The locks that the client has asked for and not released, by key and process.
+    claims: BTreeMap<(Bytes, u32), Claim>,
     /// The names of all locks so far. A single key may be a registration or a marker instead, so it counts only after
     /// the client has found it taken, or has released it and claimed it again.
     names: BTreeSet<Bytes>,
     released: BTreeSet<Bytes>,
-    /// The claims that were deleted while they owned their lock, with the revision of the deletion.
-    losses: BTreeMap<Bytes, i64>,
     unprotected: BTreeSet<Bytes>,
     suspects: BTreeMap<Bytes, Finding>,
+}
+
+struct Claim {
+    lease: i64,
+    /// The revision at which the key was deleted while it owned its lock.
+    lost: Option<i64>,
 }
 
 /// The key and the lease of a request for a lock. Client-side locks create a key with a lease if it is missing.
@@ -66,7 +71,7 @@ impl Locks {
         self.names.contains(&directory(key))
     }
 
-    pub(super) fn requested(&mut self, call: &Call, keys: &Keys) {
+    pub(super) fn requested(&mut self, sender: Sender, call: &Call, keys: &Keys) {
         let sizes = [
             self.claims.len(),
             self.names.len(),
@@ -78,21 +83,23 @@ impl Locks {
             *self = Self::default();
         }
         match call {
-            Call::Revoke(id) => self.claims.retain(|_, lease| lease != id),
-            Call::Unlock(key) => _ = self.claims.remove(key),
-            // A client that asks for a new lease has probably noticed its loss.
-            Call::Grant => self.claims.retain(|key, _| !self.losses.contains_key(key)),
+            Call::Revoke(id) => self.claims.retain(|_, it| it.lease != *id),
+            Call::Unlock(key) => self.claims.extract_if(of_key(key), |_, _| true).for_each(drop),
+            // A process that asks for a new lease has probably noticed its loss.
+            Call::Grant => self
+                .claims
+                .retain(|(_, process), it| *process != sender.process || it.lost.is_none()),
             _ => {
                 for range in call.deletes() {
-                    let from = self.claims.range(range.key.clone()..).map(|(key, _)| key.clone());
-                    for key in from.take_while(|key| range.contains(key)).collect::<Vec<_>>() {
-                        self.claims.remove(&key);
-                        self.released.insert(key);
+                    let from =
+                        self.claims.range((range.key.clone(), 0)..).map(|(it, _)| it.clone());
+                    for claim in Vec::from_iter(from.take_while(|(key, _)| range.contains(key))) {
+                        self.claims.remove(&claim);
+                        self.released.insert(claim.0);
                     }
                 }
             }
         }
-        self.losses.retain(|key, _| self.claims.contains_key(key));
         if let Some((key, lease)) = claim(call) {
             let (name, is_taken) =
                 (name(&key, lease), keys.get(&key).is_some_and(|it| it.lease != lease));
@@ -102,27 +109,26 @@ impl Locks {
             if is_taken {
                 return;
             }
-            self.losses.remove(&key);
-            self.claims.insert(key, lease);
+            self.claims.insert((key, sender.process), Claim { lease, lost: None });
         }
     }
 
     pub(super) fn deleted(&mut self, kv: &KeyValue, keys: &Keys) {
-        if self.claims.get(&kv.key) != Some(&kv.lease) {
-            return;
-        }
+        let mut claims = self.claims.range_mut(of_key(&kv.key));
+        let Some((id, claim)) = claims.find(|(_, it)| it.lease == kv.lease) else { return };
         let name = name(&kv.key, kv.lease);
         let was_waiting =
             name != kv.key && keys.below(&name).any(|it| it.create_revision < kv.create_revision);
         if was_waiting || !self.names.contains(&name) {
-            self.claims.remove(&kv.key);
+            let id = id.clone();
+            self.claims.remove(&id);
         } else {
-            self.losses.insert(kv.key.clone(), keys.revision);
+            claim.lost = Some(keys.revision);
         }
     }
 
     pub(super) fn has_loss(&self) -> bool {
-        !self.losses.is_empty()
+        self.claims.values().any(|it| it.lost.is_some())
     }
 
     pub(super) fn executed(&mut self, exchange: &Exchange, keys: &Keys, now: Duration) {
@@ -135,11 +141,17 @@ impl Locks {
             Operation::RequestPut(put) => put.lease == 0,
             other => matches!(other, Operation::RequestDeleteRange(_)),
         };
+        let own =
+            self.claims.iter().filter(|((_, process), _)| *process == exchange.sender.process);
+        let losses = own.clone().filter_map(|((lock, _), it)| Some((lock, it.lost?)));
+        let is_locked = |((lock, _), it): (&(Bytes, u32), &Claim)| {
+            it.lost.is_some() || keys.has_lease(lock, it.lease)
+        };
         for KeyRange { key, .. } in reply.executed.iter().filter(is_unfenced).filter_map(range_of) {
             if self.is_lock(&key) {
                 continue;
             }
-            if let Some((lock, lost)) = self.losses.iter().find(|(_, at)| **at < reply.revision) {
+            if let Some((lock, lost)) = losses.clone().find(|(_, at)| *at < reply.revision) {
                 let message = format!(
                     "the program lost the lock {} at revision {lost}, and wrote {} at revision {} without a comparison",
                     shown(lock),
@@ -148,9 +160,7 @@ impl Locks {
                 );
                 let finding = Check::UnfencedWrite.finding(now, message);
                 self.suspects.entry(directory(&key)).or_insert(finding);
-            } else if self.losses.is_empty()
-                && !self.claims.iter().any(|(key, lease)| keys.has_lease(key, *lease))
-            {
+            } else if !own.clone().any(is_locked) {
                 self.unprotected.insert(directory(&key));
             }
         }

@@ -10,7 +10,10 @@ mod locks;
 mod promises;
 mod repeats;
 mod retries;
+mod senders;
 mod shape;
+#[cfg(test)]
+mod tests;
 mod updates;
 mod watches;
 
@@ -30,6 +33,7 @@ pub use self::conduct::Conduct;
 pub use self::habits::Habits;
 pub use self::journal::{CallRecord, FaultRecord, Journal};
 pub(crate) use self::keys::Keys;
+pub(crate) use self::senders::Sender;
 use self::watches::{Moment, News};
 use crate::call::{Call, Reply};
 use crate::key_range::{KeyRange, shown};
@@ -43,6 +47,7 @@ const TRACKED_MAX: usize = 100_000;
 /// A call with one request.
 pub(crate) struct Exchange {
     ends: Ends,
+    sender: Sender,
     began: Duration,
     pub(crate) call: Call,
     swapped_value: Option<Bytes>,
@@ -74,6 +79,7 @@ pub struct Monitor {
     pub journal: Journal,
     keys: Keys,
     clients: BTreeMap<usize, Client>,
+    senders: senders::Senders,
     promises: promises::Promises,
     ignored: Vec<Check>,
     conduct: Option<Conduct>,
@@ -246,10 +252,14 @@ impl Monitor {
         self.keys.below(prefix.as_bytes()).map(|kv| kv.lease).filter(|id| *id != 0).collect()
     }
 
-    pub(crate) fn began(&mut self, ends: Ends, call: Call) -> Exchange {
+    pub(crate) fn sender(&mut self, process: u32) -> Sender {
+        self.senders.called(process, self.journal.now())
+    }
+
+    pub(crate) fn began(&mut self, ends: Ends, sender: Sender, call: Call) -> Exchange {
         let began = self.journal.now();
         self.client(ends).leases.requested(&call, began);
-        self.clients.entry(ends.client).or_default().locks.requested(&call, &self.keys);
+        self.clients.entry(ends.client).or_default().locks.requested(sender, &call, &self.keys);
         self.clients.values_mut().for_each(|client| client.leases.withdraw(&call, &self.keys));
         if call.is_serializable() {
             self.journal.serializable_reader = Some(ends.member);
@@ -260,7 +270,7 @@ impl Monitor {
             let old = self.keys.get(&key)?;
             (old.lease == 0 && Some(&old.value) != value.as_ref()).then_some(key)
         });
-        Exchange { ends, began, call, swapped_value, blind_key, reply: None, result: None }
+        Exchange { ends, sender, began, call, swapped_value, blind_key, reply: None, result: None }
     }
 
     pub(crate) fn executed(&mut self, exchange: &Exchange) {

@@ -1,10 +1,11 @@
 //! The check `repeated-write`.
 //!
 //! A retry looks like any other write. So this check follows only the values that the client has written successfully
-//! at most once, such as ids of orders.
+//! at most once, such as ids of orders. A retry repeats all values of its call, so a call with any other value is new
+//! work.
 
 use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -28,6 +29,9 @@ struct Value {
 /// A put that was applied, although the client got no confirmation.
 struct UnknownWrite {
     key: Bytes,
+    process: u32,
+    /// The hash of all values that the call has written.
+    call: u64,
     revision: i64,
     at: Duration,
 }
@@ -40,14 +44,17 @@ impl Repeats {
     pub(super) fn ended(&mut self, exchange: &Exchange, keys: &Keys, now: Duration) {
         let Some(reply) = &exchange.reply else { return };
         let puts = reply.executed.iter().filter_map(as_put);
+        // Some clients send the puts of a transaction in random order.
+        let call = puts.clone().map(hash).fold(0, u64::wrapping_add);
+        let is_retry_of = |first: &mut UnknownWrite| {
+            first.call == call && exchange.sender.may_retry(first.process, first.at)
+        };
         for put in puts.filter(|put| put.lease == 0 && !put.value.is_empty()) {
-            let mut hasher = DefaultHasher::new();
-            (directory(&put.key), &put.value).hash(&mut hasher);
-            if self.0.len() == TRACKED_MAX && !self.0.contains_key(&hasher.finish()) {
+            if self.0.len() == TRACKED_MAX && !self.0.contains_key(&hash(put)) {
                 continue;
             }
-            let value = self.0.entry(hasher.finish()).or_default();
-            if let Some(first) = value.unknown.take()
+            let value = self.0.entry(hash(put)).or_default();
+            if let Some(first) = value.unknown.take_if(is_retry_of)
                 && first.revision < reply.revision
                 && (first.at..first.at + RETRY_WINDOW).contains(&exchange.began)
                 && let Some(harm) = harm(&first, put, exchange, reply.revision, keys)
@@ -63,8 +70,9 @@ impl Repeats {
             if exchange.is_confirmed() {
                 value.acknowledged = value.acknowledged.saturating_add(1);
             } else {
+                let (key, process) = (put.key.clone(), exchange.sender.process);
                 value.unknown =
-                    Some(UnknownWrite { key: put.key.clone(), revision: reply.revision, at: now });
+                    Some(UnknownWrite { key, process, call, revision: reply.revision, at: now });
             }
         }
     }
@@ -73,6 +81,10 @@ impl Repeats {
         let mut unique = self.0.values().filter(|value| value.acknowledged <= 1);
         unique.find_map(|value| value.finding.as_deref().cloned())
     }
+}
+
+fn hash(put: &PutRequest) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one((directory(&put.key), &put.value))
 }
 
 fn harm(

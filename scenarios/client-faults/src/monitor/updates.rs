@@ -1,7 +1,7 @@
 //! The part of the check `repeated-write` that follows compare-and-swap updates.
 //!
 //! After a lost reply, a loop reads its own result and updates that again. The comparison holds both times. So the
-//! only sign is that the next write to the key makes the same change.
+//! only sign is that its next write to the key makes the same change.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,6 +11,7 @@ use detcd_api::etcdserverpb::PutRequest;
 use reports::Finding;
 
 use super::repeats::RETRY_WINDOW;
+use super::senders::of_key;
 use super::{Check, Exchange, Keys, TRACKED_MAX};
 use crate::call::{Call, as_put};
 use crate::key_range::shown;
@@ -51,7 +52,8 @@ struct Unconfirmed {
 
 #[derive(Default)]
 pub(super) struct Updates {
-    unconfirmed: BTreeMap<Bytes, Unconfirmed>,
+    /// By key and process.
+    unconfirmed: BTreeMap<(Bytes, u32), Unconfirmed>,
     pub(super) finding: Option<Finding>,
 }
 
@@ -73,11 +75,13 @@ impl Updates {
     pub(super) fn ended(&mut self, exchange: &Exchange, now: Duration) {
         let Some(reply) = &exchange.reply else { return };
         for PutRequest { key, value, .. } in reply.executed.iter().filter_map(as_put) {
-            let first = self.unconfirmed.remove(key);
+            let retried =
+                Vec::from_iter(self.unconfirmed.extract_if(of_key(key), |(_, process), it| {
+                    exchange.sender.may_retry(*process, it.at)
+                }));
             let old = exchange.swapped_value.as_ref();
             let Some(change) = old.and_then(|old| Change::between(old, value)) else { continue };
-            if let Some(first) = first
-                && first.change == change
+            if let Some((_, first)) = retried.iter().find(|(_, first)| first.change == change)
                 && old.is_some_and(|old| !old.is_empty())
                 && (first.at..first.at + RETRY_WINDOW).contains(&exchange.began)
             {
@@ -93,7 +97,7 @@ impl Updates {
             }
             if !exchange.is_confirmed() && self.unconfirmed.len() < TRACKED_MAX {
                 let update = Unconfirmed { change, revision: reply.revision, at: now };
-                self.unconfirmed.insert(key.clone(), update);
+                self.unconfirmed.insert((key.clone(), exchange.sender.process), update);
             }
         }
     }
