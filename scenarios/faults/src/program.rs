@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::io::{self, PipeReader, Read, Write};
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -14,8 +15,7 @@ use detcd_node::stop::Stop;
 use rustix::process::{Pid, Signal, getpgid, kill_process, kill_process_group};
 use tokio::time::{sleep, timeout};
 
-use crate::testbed::Testbed;
-use crate::{POLL, lock};
+use crate::{POLL, Variables, lock};
 
 const OUTPUT_BYTES_MAX: usize = 32 << 10;
 /// The time between SIGTERM and SIGKILL.
@@ -43,7 +43,7 @@ pub(crate) struct Processes {
 impl Program {
     pub(crate) fn start(
         command: &[String],
-        testbed: &Testbed,
+        (folder, variables): (&Path, &Variables),
         is_verbose: bool,
     ) -> io::Result<Self> {
         let (reader, writer) = io::pipe()?;
@@ -57,7 +57,6 @@ impl Program {
             let name = name.to_string_lossy();
             !name.starts_with("ETCDCTL_") && !CREDENTIALS.contains(&&*name)
         });
-        let folder = testbed.folder.path();
         let mut arguments = command[1..].to_vec();
         if command.starts_with(&["go", "test"].map(str::to_owned)) {
             // Go would otherwise report the cached result of an earlier run.
@@ -73,7 +72,7 @@ impl Program {
             .args(arguments)
             .env_clear()
             .envs(inherited)
-            .envs(&testbed.variables)
+            .envs(variables)
             .envs([("TMPDIR", folder), (MARKER, folder)])
             .stdin(Stdio::null())
             .stdout(writer.try_clone()?)

@@ -100,7 +100,7 @@ impl Cluster {
         if numbers.is_empty() {
             return Err(NO_MEMBER.to_owned());
         }
-        join_all(numbers.iter().map(|number| self.member(*number).kill())).await;
+        join_all(numbers.iter().map(|it| async { self.member(*it).kill().await })).await;
         let (cluster, down) = (self.clone(), numbers.clone());
         let restarted = async move {
             while down.iter().any(|number| cluster.member(*number).process().is_none()) {
@@ -116,7 +116,8 @@ impl Cluster {
     /// Returns whether one of the members was down.
     async fn restart(&self, numbers: &[usize]) -> Outcome<bool> {
         let _turn = self.lifecycle.lock().await;
-        let started = try_join_all(numbers.iter().map(|it| self.member(*it).start())).await;
+        let started =
+            try_join_all(numbers.iter().map(|it| async { self.member(*it).start().await })).await;
         Ok(started.map_err(|error| error.to_string())?.contains(&true))
     }
 
@@ -172,6 +173,9 @@ impl Cluster {
     async fn restore(self: &Arc<Self>, is_bumped: bool) -> Result {
         let file = lock(&self.snapshot).clone().ok_or("no `save-snapshot` has succeeded")?;
         let _turn = self.lifecycle.lock().await;
+        if !self.members().iter().all(|member| member.is_founder()) {
+            return Err("a cluster that a member has joined cannot be restored".into());
+        }
         self.stop().await;
         let bump =
             if is_bumped { self.injector.monitor(|it| it.revision()) + REVISION_BUMP } else { 0 };

@@ -1,10 +1,11 @@
 //! The parts of a member that survive its restarts: settings, port and disk.
 
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex};
 
 use client_faults::Injector;
-use detcd_node::config::{Config, TlsOptions};
+use detcd_node::config::{ClusterState, Config, TlsOptions};
 use detcd_node::node::Environment;
 use reports::Tone;
 use tokio::net::TcpSocket;
@@ -18,7 +19,7 @@ use crate::{Result, lock};
 const QUOTA_BYTES: i64 = 256 << 20;
 
 pub(super) struct Member {
-    /// The settings with which the cluster is founded.
+    /// The settings with which the member founds or joins the cluster.
     pub(super) config: Config,
     /// The settings with which the member serves. `None` while the test suite has not started it, or has stopped it.
     pub(super) serving: Mutex<Option<Config>>,
@@ -33,12 +34,12 @@ pub(super) struct Member {
 impl Member {
     pub(super) fn switched_off(
         number: usize,
-        members: usize,
+        config: Config,
         network: &PeerNetwork,
         injector: &Injector,
     ) -> Self {
         Self {
-            config: config(number, members),
+            config,
             serving: Mutex::default(),
             reporter: Arc::new(Reporter::new(number, injector.clone())),
             disk: Mutex::default(),
@@ -62,6 +63,10 @@ impl Member {
         Ok(Self { serving: Some(self.config.clone()).into(), _port: Some(port), ..self })
     }
 
+    pub(super) fn is_founder(&self) -> bool {
+        self.config.initial_cluster_state == ClusterState::New
+    }
+
     pub(super) fn process(&self) -> Option<Arc<Process>> {
         lock(&self.process).clone().filter(|process| !process.exited.is_stopped())
     }
@@ -79,7 +84,7 @@ impl Member {
         let launch = Launch {
             config,
             environment: Environment { network, disk, observer: self.reporter.clone() },
-            clients: self.network.to_clients(),
+            links: self.network.links.clone(),
             reporter: self.reporter.clone(),
         };
         let process = Process::start(launch).await?;
@@ -88,8 +93,7 @@ impl Member {
     }
 
     pub(super) async fn kill(&self) {
-        let Some(process) = self.process() else { return };
-        lock(&self.process).take();
+        let Some(process) = lock(&self.process).take() else { return };
         self.reporter.injector.disconnect(self.reporter.member);
         process.kill().await;
         self.reporter.became(Tone::Down);
@@ -99,16 +103,16 @@ impl Member {
     }
 }
 
-fn config(number: usize, members: usize) -> Config {
-    let peer_url = |number| format!("http://127.0.1.{number}:2380");
-    let founders: Vec<_> =
-        (1..=members).map(|it| format!("member-{it}={}", peer_url(it))).collect();
-    Config {
-        name: format!("member-{number}"),
-        // The member's own listeners exist only in `PeerNetwork`.
-        listen_peer_urls: vec![peer_url(number)],
-        initial_advertise_peer_urls: vec![peer_url(number)],
-        initial_cluster: founders.join(","),
+/// The settings of each member in a list of names and peer URLs. These URLs exist only in [`PeerNetwork`].
+pub(crate) fn configs(peers: &BTreeMap<String, Vec<String>>) -> Vec<Config> {
+    let pairs =
+        peers.iter().flat_map(|(name, urls)| urls.iter().map(move |url| format!("{name}={url}")));
+    let initial_cluster = Vec::from_iter(pairs).join(",");
+    let config = |(name, urls): (&String, &Vec<String>)| Config {
+        name: name.clone(),
+        listen_peer_urls: urls.clone(),
+        initial_advertise_peer_urls: urls.clone(),
+        initial_cluster: initial_cluster.clone(),
         quota_backend_bytes: QUOTA_BYTES,
         auto_disarm_no_space: false,
         bcrypt_cost: 4,
@@ -116,5 +120,6 @@ fn config(number: usize, members: usize) -> Config {
         snapshot_count: 1_000,
         snapshot_catchup_entries: 500,
         ..Config::default()
-    }
+    };
+    peers.iter().map(config).collect()
 }

@@ -1,15 +1,18 @@
 //! A cluster of real members in this process.
 
+mod client_port;
 mod disk;
 mod faults;
 mod links;
 mod member;
 mod network;
 mod observer;
+mod owners;
 mod process;
 mod restore;
 mod security;
 mod selection;
+mod suite;
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -17,7 +20,7 @@ use std::time::Duration;
 
 use client_faults::{Injector, Upstream};
 use detcd_api::Error;
-use detcd_node::config::{Config, TlsOptions};
+use detcd_node::config::TlsOptions;
 use detcd_node::stop::Stop;
 use futures_util::future::{join_all, try_join_all};
 use reports::Tone;
@@ -25,9 +28,11 @@ use tonic::Status;
 
 use self::links::Links;
 use self::member::Member;
+pub(crate) use self::member::configs;
 use self::network::PeerNetwork;
 use self::process::Process;
 use self::restore::Backup;
+pub(crate) use self::security::certify_peers;
 use crate::cli::Setup;
 use crate::{Result, Variables, lock};
 
@@ -35,7 +40,9 @@ use crate::{Result, Variables, lock};
 const READY_ATTEMPTS: usize = 10;
 
 pub(crate) struct Cluster {
-    members: Vec<Member>,
+    /// A member keeps its place after its removal, because its number must stay valid.
+    members: Mutex<Vec<Arc<Member>>>,
+    network: PeerNetwork,
     links: Links,
     injector: Injector,
     /// Keeps kills, restarts and restores apart.
@@ -57,11 +64,13 @@ impl Cluster {
             true => security::certify(folder, setup.client_cert_auth, &mut variables)?,
             false => TlsOptions::default(),
         };
-        let member = |number| {
+        let peer = |it| (format!("member-{it}"), vec![format!("http://127.0.1.{it}:2380")]);
+        let member = |(number, config)| {
             let port = setup.port.map_or(0, |first| first + number as u16 - 1);
-            Member::switched_off(number, setup.members, &network, &injector).at_port(port, &tls)
+            Member::switched_off(number, config, &network, &injector).at_port(port, &tls)
         };
-        let members = (1..=setup.members).map(member).collect::<Result<_>>()?;
+        let members = (1..).zip(configs(&(1..=setup.members).map(peer).collect()));
+        let members = members.map(member).collect::<Result<_>>()?;
         let cluster = Self::boot_new(members, network, injector).await?;
         cluster.catch_up().await?;
         if setup.auth {
@@ -73,20 +82,15 @@ impl Cluster {
         Ok((cluster, variables))
     }
 
-    /// A cluster whose members a test suite starts.
-    pub(crate) async fn switched_off(size: usize, injector: Injector) -> Result<Arc<Self>> {
-        let network = PeerNetwork::default();
-        let members = (1..=size).map(|it| Member::switched_off(it, size, &network, &injector));
-        Self::boot_new(members.collect(), network, injector).await
-    }
-
     async fn boot_new(
         members: Vec<Member>,
         network: PeerNetwork,
         injector: Injector,
     ) -> Result<Arc<Self>> {
         let (lifecycle, healed, snapshot) = Default::default();
-        let cluster = Self { members, links: network.links, injector, lifecycle, healed, snapshot };
+        let (members, links) =
+            (Mutex::new(members.into_iter().map(Arc::new).collect()), network.links.clone());
+        let cluster = Self { members, network, links, injector, lifecycle, healed, snapshot };
         cluster.boot(None).await?;
         Ok(Arc::new(cluster))
     }
@@ -105,56 +109,21 @@ impl Cluster {
         Ok(())
     }
 
-    /// Starts a member for a test suite. `configure` applies the suite's flags.
-    pub(crate) async fn switch_on(
-        &self,
-        number: usize,
-        configure: impl FnOnce(&mut Config) -> Result,
-    ) -> Result {
-        let (member, _turn) = (self.member(number), self.lifecycle.lock().await);
-        let mut config = member.config.clone();
-        configure(&mut config)?;
-        // The member's peer URL exists only in memory, and `initial_cluster` must name it.
-        config.initial_cluster = config
-            .initial_cluster
-            .replace(&format!("{}=", member.config.name), &format!("{}=", config.name));
-        if lock(&member.serving).is_some() {
-            return Err("another process uses this --data-dir".into());
-        }
-        *lock(&member.serving) = Some(config);
-        member.try_start().await.inspect_err(|_| *lock(&member.serving) = None).map(drop)
-    }
-
-    /// Kills a member for a test suite. Returns whether it was the last one.
-    pub(crate) async fn switch_off(&self, number: usize) -> bool {
-        let (member, _turn) = (self.member(number), self.lifecycle.lock().await);
-        *lock(&member.serving) = None;
-        member.kill().await;
-        self.is_switched_off()
-    }
-
-    pub(crate) fn is_switched_off(&self) -> bool {
-        self.members.iter().all(|member| lock(&member.serving).is_none())
-    }
-
-    pub(crate) fn lacks_member(&self) -> bool {
-        self.members.iter().any(|member| lock(&member.serving).is_none())
-    }
-
     pub(crate) fn injector(&self) -> &Injector {
         &self.injector
     }
 
     pub(crate) fn size(&self) -> usize {
-        self.members.len()
+        lock(&self.members).len()
     }
 
     async fn boot(&self, backup: Option<Backup<'_>>) -> Result {
-        let configs: Vec<_> = self.members.iter().map(|member| &member.config).collect();
-        for (member, disk) in self.members.iter().zip(restore::disks(&configs, backup).await?) {
+        let members = self.members();
+        let configs: Vec<_> = members.iter().map(|member| &member.config).collect();
+        for (member, disk) in members.iter().zip(restore::disks(&configs, backup).await?) {
             *lock(&member.disk) = disk;
         }
-        try_join_all(self.members.iter().map(Member::start)).await?;
+        try_join_all(members.iter().map(|it| it.start())).await?;
         if let Some(process) = self.processes().first() {
             process.node.campaign().await;
         }
@@ -162,11 +131,11 @@ impl Cluster {
     }
 
     pub(crate) async fn stop(&self) {
-        join_all(self.members.iter().map(Member::kill)).await;
+        join_all(self.members().iter().map(|it| it.kill())).await;
     }
 
     pub(crate) fn endpoints(&self) -> Vec<String> {
-        self.members.iter().flat_map(|it| it.config.advertise_client_urls.clone()).collect()
+        self.members().iter().flat_map(|it| it.config.advertise_client_urls.clone()).collect()
     }
 
     /// Sends calls as root to the leader, or else to any member that runs.
@@ -197,23 +166,27 @@ impl Cluster {
 
     /// For each member, its roles and the times at which they began.
     pub(crate) fn roles(&self) -> Vec<Vec<(Duration, Tone)>> {
-        self.members.iter().map(|it| lock(&it.reporter.roles).clone().into()).collect()
+        self.members().iter().map(|it| lock(&it.reporter.roles).clone().into()).collect()
     }
 
     /// Why a member has stopped by itself.
-    pub(crate) fn failure(&self) -> Option<&String> {
-        self.members.iter().find_map(|member| member.reporter.failure.get())
+    pub(crate) fn failure(&self) -> Option<String> {
+        self.members().iter().find_map(|member| member.reporter.failure.get().cloned())
     }
 
     fn numbers(&self) -> impl Iterator<Item = usize> + use<> {
-        1..=self.members.len()
+        1..=self.size()
     }
 
-    fn member(&self, number: usize) -> &Member {
-        &self.members[number - 1]
+    fn member(&self, number: usize) -> Arc<Member> {
+        lock(&self.members)[number - 1].clone()
+    }
+
+    fn members(&self) -> Vec<Arc<Member>> {
+        lock(&self.members).clone()
     }
 
     fn processes(&self) -> Vec<Arc<Process>> {
-        self.members.iter().filter_map(Member::process).collect()
+        self.members().iter().filter_map(|it| it.process()).collect()
     }
 }

@@ -1,15 +1,14 @@
-//! Connects the members in memory, and the clients over TCP.
+//! Connects the members in memory.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Mutex};
 
-use detcd_node::runtime::tokio::TcpNetwork;
 use detcd_node::runtime::{Connection, Listener, Network};
 use futures_util::future::{BoxFuture, ready};
 use tokio::sync::mpsc;
 
-use super::links::{CLIENTS, Links};
+use super::links::Links;
 use crate::lock;
 
 const BACKLOG: usize = 128;
@@ -30,18 +29,13 @@ impl PeerNetwork {
     pub(super) fn of(&self, member: usize) -> Self {
         Self { member, ..self.clone() }
     }
-
-    pub(super) fn to_clients(&self) -> ClientNetwork {
-        ClientNetwork { member: self.member, links: self.links.clone() }
-    }
 }
 
 impl Network for PeerNetwork {
     fn listen<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
-        let (sender, backlog) = mpsc::channel(BACKLOG);
+        let (sender, backlog) = Backlog::new(address);
         lock(&self.listeners).insert(address.to_owned(), (self.member, sender));
-        let listener = PeerListener { address: address.to_owned(), backlog: backlog.into() };
-        Box::pin(ready(Ok(Box::new(listener) as Box<dyn Listener>)))
+        Box::pin(ready(Ok(Box::new(backlog) as Box<dyn Listener>)))
     }
 
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Connection>> {
@@ -55,15 +49,24 @@ impl Network for PeerNetwork {
     }
 }
 
-struct PeerListener {
+/// Connections that a server has yet to accept. As a network, it is its own listener for every address.
+#[derive(Clone)]
+pub(super) struct Backlog {
     address: String,
-    backlog: tokio::sync::Mutex<mpsc::Receiver<Connection>>,
+    connections: Arc<tokio::sync::Mutex<mpsc::Receiver<Connection>>>,
 }
 
-impl Listener for PeerListener {
+impl Backlog {
+    pub(super) fn new(address: &str) -> (mpsc::Sender<Connection>, Self) {
+        let (sender, connections) = mpsc::channel(BACKLOG);
+        (sender, Self { address: address.to_owned(), connections: Arc::new(connections.into()) })
+    }
+}
+
+impl Listener for Backlog {
     fn accept(&self) -> BoxFuture<'_, io::Result<(Connection, String)>> {
         Box::pin(async {
-            let connection = self.backlog.lock().await.recv().await;
+            let connection = self.connections.lock().await.recv().await;
             Ok((connection.ok_or(io::ErrorKind::NotConnected)?, "peer".to_owned()))
         })
     }
@@ -73,36 +76,12 @@ impl Listener for PeerListener {
     }
 }
 
-#[derive(Clone)]
-pub(super) struct ClientNetwork {
-    member: usize,
-    links: Links,
-}
-
-impl Network for ClientNetwork {
-    fn listen<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
-        Box::pin(async {
-            let listener = ClientListener(self.clone(), TcpNetwork.listen(address).await?);
-            Ok(Box::new(listener) as Box<dyn Listener>)
-        })
+impl Network for Backlog {
+    fn listen<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
+        Box::pin(ready(Ok(Box::new(self.clone()) as Box<dyn Listener>)))
     }
 
     fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Connection>> {
         Box::pin(ready(Err(io::ErrorKind::Unsupported.into())))
-    }
-}
-
-struct ClientListener(ClientNetwork, Box<dyn Listener>);
-
-impl Listener for ClientListener {
-    fn accept(&self) -> BoxFuture<'_, io::Result<(Connection, String)>> {
-        Box::pin(async {
-            let (connection, client) = self.1.accept().await?;
-            Ok((self.0.links.gate(self.0.member, CLIENTS, connection), client))
-        })
-    }
-
-    fn local_address(&self) -> String {
-        self.1.local_address()
     }
 }

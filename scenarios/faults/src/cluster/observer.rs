@@ -8,6 +8,7 @@ use client_faults::Injector;
 use detcd_api::mvccpb::KeyValue;
 use detcd_machine::{Applied, Command, Event, Requester};
 use detcd_node::observer::{Observation, Observer};
+use detcd_node::stop::Stop;
 use reports::Tone;
 
 use crate::lock;
@@ -20,11 +21,14 @@ pub(super) struct Reporter {
     /// Each role with the time at which it began.
     pub(super) roles: Mutex<VecDeque<(Duration, Tone)>>,
     pub(super) failure: OnceLock<String>,
+    /// Fires when the member stops because the cluster has removed it.
+    pub(super) removed: Stop,
 }
 
 impl Reporter {
     pub(super) fn new(member: usize, injector: Injector) -> Self {
-        Self { member, injector, roles: Mutex::default(), failure: OnceLock::new() }
+        let (roles, failure, removed) = Default::default();
+        Self { member, injector, roles, failure, removed }
     }
 
     pub(super) fn became(&self, role: Tone) {

@@ -2,14 +2,13 @@
 
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
-use std::time::Duration;
 
-use client_faults::{Ends, Upstream};
+use client_faults::Upstream;
 use detcd_api::Error;
 use detcd_node::config::{Config, Url};
 use detcd_node::grpc::{CertificateUser, Server, ServerOptions};
 use detcd_node::node::{Ending, Environment};
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
 use detcd_node::stop::Stop;
 use detcd_node::tasks::Tasks;
 use detcd_node::tls::{Acceptor, MemberCredentials};
@@ -19,18 +18,15 @@ use tokio::sync::oneshot;
 use tonic::Status;
 use tonic::body::Body;
 
-use super::network::ClientNetwork;
+use super::client_port::ClientPort;
+use super::links::Links;
 use super::observer::Reporter;
-use crate::{PROGRAM, Result, lock};
-
-/// A child of a parallel run holds a closed listener between `fork` and `exec`.
-const BIND_ATTEMPTS: u32 = 100;
-const BIND_PAUSE: Duration = Duration::from_millis(10);
+use crate::{Result, lock};
 
 pub(super) struct Launch {
     pub(super) config: Config,
     pub(super) environment: Environment,
-    pub(super) clients: ClientNetwork,
+    pub(super) links: Links,
     pub(super) reporter: Arc<Reporter>,
 }
 
@@ -97,6 +93,15 @@ impl Process {
         !lock(&self.pauses).is_empty()
     }
 
+    /// Serves clients on a free port of the loopback address, without TLS, faults and checks. Returns the URL.
+    pub(super) async fn open_plain_port(&self) -> Result<String> {
+        let server = Server::new(self.node.answers().handler(), ServerOptions::default());
+        let listen = async move {
+            server.listen(&TcpNetwork, "127.0.0.1:0", &Tasks::<TokioRuntime>::default()).await
+        };
+        Ok(format!("http://{}", self.runtime.spawn(listen).await??))
+    }
+
     /// No fault hits this call, and no check sees it.
     pub(super) async fn call_as_root(&self, mut request: Request<Body>) -> Response<Body> {
         request.extensions_mut().insert(CertificateUser("root".into()));
@@ -112,42 +117,30 @@ impl Launch {
             Err(error) => return drop(report.send(Err(error))),
         };
         _ = report.send(Ok((node.clone(), Handle::current())));
-        if let Ending::Failed(reason) = node.ended().await {
-            self.reporter.failed(&reason);
+        match node.ended().await {
+            Ending::Failed(reason) => self.reporter.failed(&reason),
+            Ending::Removed => self.reporter.removed.stop(),
         }
     }
 
     async fn serve(&self) -> Result<detcd_embed::Member> {
         let node = detcd_embed::start(self.config.clone(), self.environment.clone()).await?;
-        let (injector, member) = (self.reporter.injector.clone(), self.reporter.member);
-        let (ends, upstream) = (Ends { client: PROGRAM, member }, Upstream::new(node.answers()));
-        let router = node.answers().with_relay(move |call| injector.relay(ends, call, &upstream));
-        let ping_distance = Some(self.config.grpc_keepalive_min_time);
-        let options = ServerOptions { ping_distance, ..Default::default() };
-        let plain = Server::new(router.handler(), options);
         for url in &self.config.listen_client_urls {
-            let url = Url::parse(url)?;
+            let (url, mut tls) = (Url::parse(url)?, None);
             if url.is_secure() {
                 let loading =
                     MemberCredentials::load::<TokioRuntime>(&self.config, &self.environment.disk);
-                let acceptor = Acceptor::for_clients(loading.await?.clients);
-                self.listen(&plain.secured(acceptor).allowing_pings(), &url.address()).await?;
-            } else {
-                self.listen(&plain, &url.address()).await?;
+                tls = Some(Acceptor::for_clients(loading.await?.clients));
             }
+            let port = ClientPort {
+                router: node.answers(),
+                tls,
+                ping_distance: self.config.grpc_keepalive_min_time,
+                links: self.links.clone(),
+                reporter: self.reporter.clone(),
+            };
+            port.open(&url.address()).await?;
         }
         Ok(node)
-    }
-
-    async fn listen(&self, server: &Server, address: &str) -> Result {
-        let (tasks, mut attempts) = (Tasks::<TokioRuntime>::default(), 1);
-        while let Err(error) = server.listen(&self.clients, address, &tasks).await {
-            if attempts == BIND_ATTEMPTS {
-                return Err(format!("cannot listen on {address}: {error}").into());
-            }
-            attempts += 1;
-            tokio::time::sleep(BIND_PAUSE).await;
-        }
-        Ok(())
     }
 }

@@ -55,6 +55,22 @@ pub(super) fn certify(
     Ok(options)
 }
 
+/// Lets members with `https` in their peer URLs talk to each other. No client can notice their certificate.
+pub(crate) fn certify_peers(folder: &Path) -> Result<TlsOptions> {
+    let file = folder.join("peers.pem");
+    if !file.exists() {
+        let key = KeyPair::generate()?;
+        fs::write(&file, subject("peers", &[])?.self_signed(&key)?.pem() + &key.serialize_pem())?;
+    }
+    let file = file.display().to_string();
+    Ok(TlsOptions {
+        cert_file: file.clone(),
+        key_file: file,
+        auto_tls: true,
+        ..TlsOptions::default()
+    })
+}
+
 /// The subject has no common name, because a member would take that for a user.
 fn subject(organization: &str, hosts: &[&str]) -> Result<CertificateParams> {
     let mut params =

@@ -203,3 +203,76 @@ impl<'a> Judge<'a> {
         self.has_finding.get()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use clap::Parser;
+    use detcd_api::mvccpb::KeyValue;
+
+    use super::*;
+    use crate::cli::Cli;
+    use crate::cluster::Cluster;
+
+    const ENDLESS: Duration = Duration::from_secs(60);
+
+    fn set_job(monitor: &mut Monitor, job: u32, state: &'static str) {
+        let (key, mod_revision) = (format!("/jobs/{job}").into(), monitor.revision() + 1);
+        let kv =
+            KeyValue { key, value: state.into(), version: 1, mod_revision, ..KeyValue::default() };
+        monitor.applied(mod_revision, [kv]);
+    }
+
+    fn options(flags: &[&str]) -> Box<Run> {
+        match Cli::parse_from([&["", "run", "--service"], flags, &["--", "true"]].concat()) {
+            Cli::Run(options) => options,
+            _ => unreachable!(),
+        }
+    }
+
+    /// The judge of a service that has left job 1 open, although it finishes every job without faults. The clock
+    /// of its run has not started.
+    async fn stalled(options: &Run, recovery: Duration) -> Judge<'_> {
+        let (mut usual, mut habits) = (Monitor::default(), Habits::default());
+        usual.record_conduct();
+        for job in 1..=3 {
+            set_job(&mut usual, job, "open");
+            set_job(&mut usual, job, "done");
+        }
+        habits.learn(usual.conduct().unwrap().clone());
+        let cluster = Cluster::switched_off(Vec::new(), Injector::new(Monitor::default())).await;
+        let limits = Limits { faults: ENDLESS, recovery, timeout: ENDLESS, linger: Duration::ZERO };
+        let targets = Targets::new(cluster.unwrap(), Default::default());
+        let judge = Judge::new(targets, &[], options, limits, habits.into());
+        judge.injector().monitor(|it| set_job(it, 1, "open"));
+        judge
+    }
+
+    #[tokio::test]
+    async fn the_verdict_waits_until_stalled_work_goes_on() {
+        let options = options(&[]);
+        let judge = stalled(&options, ENDLESS).await;
+        let mut resumption = pin!(judge.resumption(Duration::ZERO));
+        assert!(resumption.as_mut().now_or_never().is_none() && judge.conduct().is_none());
+        judge.injector().start_clock();
+        let mut job = 1;
+        while timeout(POLL, &mut resumption).await.is_err() {
+            judge.injector().monitor(|it| set_job(it, job, "done"));
+            job += 1;
+        }
+        let (conduct, calm) = judge.conduct().unwrap();
+        assert!(judge.habits.broken_by(&conduct, calm, ENDLESS).is_empty());
+    }
+
+    #[tokio::test]
+    async fn the_verdict_does_not_wait_beyond_the_recovery_or_for_an_ignored_check() {
+        for (flags, recovery) in [(&[][..], Duration::ZERO), (&["--ignore=stalled-work"], ENDLESS)]
+        {
+            let options = options(flags);
+            let judge = stalled(&options, recovery).await;
+            assert!(judge.resumption(Duration::ZERO).now_or_never().is_some(), "{flags:?}");
+            assert!(judge.conduct().is_some());
+        }
+    }
+}

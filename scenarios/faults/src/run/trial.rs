@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::process::ExitStatus;
 use std::rc::Rc;
 use std::time::Duration;
@@ -22,7 +23,7 @@ use crate::program::Program;
 use crate::script::Step;
 use crate::stand_in::{Servers, write_scripts};
 use crate::testbed::{Targets, Testbed};
-use crate::{Invalid, Result};
+use crate::{Invalid, Result, Variables};
 
 /// The time that the faults have to end, if the command exits during them.
 const WIND_DOWN: Duration = Duration::from_secs(15);
@@ -121,7 +122,7 @@ impl Runner {
         trial.journal = shown(&judges).injector().monitor(|it| it.journal.clone());
         trial.roles = shown(&judges).targets.cluster.roles();
         trial.output = program.stop().await;
-        if let Some(broken) = self.check_invariant(&testbed).await? {
+        if let Some(broken) = self.check_invariant(&testbed, &judges).await? {
             trial.findings.insert(trial.client_findings, broken);
             trial.client_findings += 1;
         }
@@ -137,7 +138,7 @@ impl Runner {
         (trial.seed, trial.steps) = (seed, steps.into_iter().zip(outcomes).collect());
         if let Some(failure) = judges.iter().find_map(|judge| judge.targets.cluster.failure()) {
             trial.verdict = Verdict::HarnessError;
-            trial.findings.insert(0, Finding::new("cluster", failure.clone()));
+            trial.findings.insert(0, Finding::new("cluster", failure));
         } else if trial.findings.is_empty() {
             let doubt = doubt.or_else(|| self.idle_steps(&trial.steps)).or(idle_step);
             trial.verdict = if doubt.is_some() { Verdict::Inconclusive } else { Verdict::Pass };
@@ -168,8 +169,12 @@ impl Runner {
         let mut decisions = poll_fn(|task| undecided.poll_recv(task)).buffer_unordered(usize::MAX);
         let servers = Servers::listen(testbed.folder.path(), &self.setup)?;
         let command = &self.options.command;
-        let mut program = Program::start(command, testbed, self.options.verbose)
-            .map_err(|error| Invalid(format!("cannot run {:?}: {error}", command[0])))?;
+        let mut program = Program::start(
+            command,
+            (testbed.folder.path(), &testbed.variables),
+            self.options.verbose,
+        )
+        .map_err(|error| Invalid(format!("cannot run {:?}: {error}", command[0])))?;
         testbed.targets.program.get_or_init(|| program.processes.clone());
         let limit = limits.faults + limits.linger + limits.recovery + limits.timeout;
         let end = tokio::select! {
@@ -232,10 +237,42 @@ impl Runner {
         (trial, doubt)
     }
 
-    async fn check_invariant(&self, testbed: &Testbed) -> Result<Option<Finding>> {
+    /// Runs the command of `--check` on each cluster that has had a call, or else on the cluster of the variables.
+    async fn check_invariant(
+        &self,
+        testbed: &Testbed,
+        judges: &Judges<'_>,
+    ) -> Result<Option<Finding>> {
         let Some(check) = &self.options.check else { return Ok(None) };
+        let folder = testbed.folder.path();
+        let of_suite =
+            Vec::from_iter((1..).zip(&judges[1..]).filter(|(_, it)| it.call_count() > 0));
+        if (of_suite.is_empty() || judges[0].call_count() > 0)
+            && let Some(broken) = self.check(check, (folder, &testbed.variables)).await?
+        {
+            return Ok(Some(broken));
+        }
+        // The suite's servers do not know the certificates and the user of the other cluster.
+        let mut variables = testbed.variables.clone();
+        variables.retain(|name, _| !name.starts_with("ETCD"));
+        for (number, Targets { cluster, .. }) in of_suite.iter().map(|(at, it)| (at, &it.targets)) {
+            let url = cluster.reopen().await?;
+            variables.extend([("ETCD_ENDPOINTS", url.clone()), ("ETCDCTL_ENDPOINTS", url)]);
+            if let Some(mut broken) = self.check(check, (folder, &variables)).await? {
+                broken.details.insert(
+                    0,
+                    format!("It ran on cluster {number} of those that the command has started."),
+                );
+                return Ok(Some(broken));
+            }
+            cluster.stop().await;
+        }
+        Ok(None)
+    }
+
+    async fn check(&self, check: &str, place: (&Path, &Variables)) -> Result<Option<Finding>> {
         let command = ["sh", "-c", check].map(str::to_owned);
-        let mut program = Program::start(&command, testbed, self.options.verbose)?;
+        let mut program = Program::start(&command, place, self.options.verbose)?;
         let message = match timeout(INVARIANT_TIME, program.exited()).await {
             Ok(status) if status.as_ref().is_ok_and(ExitStatus::success) => return Ok(None),
             Ok(status) => format!("the command of --check failed with {}", status?),

@@ -116,7 +116,10 @@ pub(crate) fn draw_aimed(
 mod tests {
     use std::collections::BTreeSet;
 
+    use client_faults::ClientFault;
+
     use super::*;
+    use crate::script::Fault;
 
     #[test]
     fn every_kind_is_drawn_and_parses() {
@@ -127,6 +130,37 @@ mod tests {
             .map(|it| if it.text.contains("program") { "pause-program" } else { it.verb })
             .collect();
         assert_eq!(verbs, kinds.iter().map(|kind| kind.0).chain(["save-snapshot"]).collect());
+    }
+
+    fn aimed(kinds: &[Kind]) -> Vec<Vec<Step>> {
+        (0..200).map(|seed| draw_aimed(kinds, 3, Duration::from_secs(10), seed).unwrap()).collect()
+    }
+
+    #[test]
+    fn aimed_steps_hit_one_kind_of_call_and_spare_many_seeds() {
+        let seeds = aimed(&Vec::from_iter(Kind::all()));
+        assert!((80..130).contains(&seeds.iter().filter(|steps| steps.is_empty()).count()));
+        let mut hit = BTreeSet::new();
+        for step in seeds.iter().flatten() {
+            let Fault::Client(ClientFault::Calls(_, filter, lasting)) = &step.fault else {
+                panic!("`{}` hits no call", step.text)
+            };
+            if let Some(Trigger::At(time)) = step.trigger {
+                assert!(time + lasting.unwrap() < Duration::from_secs(10), "{}", step.text);
+            }
+            hit.insert(format!("{} {}", step.verb, filter.kind.name()));
+        }
+        let wanted = "fail-call delete, fail-call put, fail-call read, fail-call txn, \
+                      lose-reply delete, lose-reply put, lose-reply txn";
+        assert_eq!(Vec::from_iter(hit).join(", "), wanted);
+    }
+
+    #[test]
+    fn aimed_steps_have_only_the_wanted_kinds() {
+        let verbs =
+            |kind| BTreeSet::from_iter(aimed(&[Kind(kind)]).iter().flatten().map(|it| it.verb));
+        assert_eq!(verbs("lose-reply"), ["lose-reply"].into());
+        assert_eq!(verbs("kill"), [].into());
     }
 
     #[test]

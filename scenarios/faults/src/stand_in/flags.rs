@@ -8,12 +8,19 @@ use detcd_node::config::{Config, parse_duration};
 use serde::{Deserialize, Serialize};
 
 use super::file;
-use crate::Result;
+use crate::{Result, cluster};
 
 type Setter = fn(&mut Config, &str) -> Result;
 
-const SETTINGS: [(&str, Setter); 11] = [
-    ("name", |it, value| set(&mut it.name, value.to_owned())),
+const SETTINGS: [(&str, Setter); 12] = [
+    ("name", rename),
+    ("initial-advertise-peer-urls", |it, value| {
+        // After `member update`, the member restarts with other URLs than those of its first start.
+        let mut urls = list(value);
+        urls.retain(|url| !it.listen_peer_urls.contains(url));
+        it.listen_peer_urls.extend(urls);
+        Ok(())
+    }),
     ("listen-client-urls", |it, value| set(&mut it.listen_client_urls, list(value))),
     ("advertise-client-urls", |it, value| set(&mut it.advertise_client_urls, list(value))),
     ("cert-file", |it, value| set(&mut it.client_tls.cert_file, value.to_owned())),
@@ -29,9 +36,16 @@ const SETTINGS: [(&str, Setter); 11] = [
         set(&mut it.watch_progress_notify_interval, parse_duration(value)?)
     }),
 ];
-const OTHERS: [&str; 3] = ["data-dir", "initial-cluster", "config-file"];
+const OTHERS: [&str; 5] = [
+    "data-dir",
+    "initial-cluster",
+    "initial-cluster-state",
+    "initial-cluster-token",
+    "config-file",
+];
 const DEFAULT_NAME: &str = "default";
 const DEFAULT_URL: &str = "http://localhost:2379";
+const DEFAULT_PEER_URL: &str = "http://localhost:2380";
 const MEMBERS_MAX: usize = 9;
 
 /// The values by the names of their flags. Paths are absolute.
@@ -91,29 +105,29 @@ impl Flags {
         Path::new(self.value("data-dir")).to_owned()
     }
 
-    /// The founders with their peer URLs, which tell the clusters of a suite apart.
-    pub(super) fn founders(&self) -> Vec<String> {
-        let mut founders = list(self.value("initial-cluster"));
-        founders.sort();
-        founders
-    }
-
-    /// The number of this member among the founders, and the number of founders.
-    pub(super) fn position(&self) -> Result<(usize, usize)> {
-        let founders = self.founders();
-        let mut names =
-            Vec::from_iter(founders.iter().filter_map(|it| Some(it.split_once('=')?.0)));
-        names.dedup();
-        match names.iter().position(|name| *name == self.value("name")) {
-            None if founders.is_empty() => Ok((1, 1)),
-            None => {
-                Err(format!("--initial-cluster lacks the name {:?}", self.value("name")).into())
-            }
-            Some(_) if names.len() > MEMBERS_MAX => {
-                Err(format!("a cluster has at most {MEMBERS_MAX} members").into())
-            }
-            Some(at) => Ok((at + 1, names.len())),
+    /// The number of this member in `--initial-cluster`, and the settings of all members there.
+    pub(super) fn members(&self) -> Result<(usize, Vec<Config>)> {
+        let (own, mut peers) = (self.value("name"), BTreeMap::<_, Vec<_>>::new());
+        for pair in list(self.value("initial-cluster")) {
+            let (name, url) = pair
+                .split_once('=')
+                .ok_or_else(|| format!("--initial-cluster: {pair:?} is not name=url"))?;
+            peers.entry(name.to_owned()).or_default().push(url.to_owned());
         }
+        if peers.is_empty() {
+            let urls = self.0.get("initial-advertise-peer-urls");
+            peers.insert(own.to_owned(), list(urls.map_or(DEFAULT_PEER_URL, String::as_str)));
+        } else if peers.len() > MEMBERS_MAX {
+            return Err(format!("a cluster has at most {MEMBERS_MAX} members").into());
+        }
+        peers.values_mut().for_each(|urls| urls.sort());
+        let at = peers.keys().position(|name| name == own);
+        let at = at.ok_or_else(|| format!("--initial-cluster lacks the name {own:?}"))?;
+        let mut configs = cluster::configs(&peers);
+        if let Some(token) = self.0.get("initial-cluster-token") {
+            configs.iter_mut().for_each(|it| it.initial_cluster_token.clone_from(token));
+        }
+        Ok((at + 1, configs))
     }
 
     pub(super) fn wants_to_join(&self) -> bool {
@@ -128,6 +142,15 @@ impl Flags {
         }
         Ok(())
     }
+}
+
+fn rename(config: &mut Config, name: &str) -> Result {
+    let pairs = config.initial_cluster.split(',').map(|pair| match pair.split_once('=') {
+        Some((old, url)) if old == config.name => format!("{name}={url}"),
+        _ => pair.to_owned(),
+    });
+    (config.initial_cluster, config.name) = (Vec::from_iter(pairs).join(","), name.to_owned());
+    Ok(())
 }
 
 fn used() -> impl Iterator<Item = &'static str> {

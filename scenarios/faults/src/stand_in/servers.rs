@@ -3,11 +3,12 @@
 use std::cell::RefCell;
 use std::fs;
 use std::io::ErrorKind;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use client_faults::Injector;
+use detcd_node::config::Config;
 use futures_util::{StreamExt, stream};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
@@ -15,7 +16,7 @@ use tokio::net::{UnixListener, UnixStream};
 use super::flags::Flags;
 use super::{READY, Socket};
 use crate::cli::Setup;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, certify_peers};
 use crate::{PROGRAM, Result};
 
 const REQUEST_BYTES_MAX: u64 = 1 << 20;
@@ -26,8 +27,8 @@ const MARKER: &str = "detcd-faults";
 pub(crate) struct Servers<'a> {
     listener: UnixListener,
     setup: &'a Setup,
-    /// Tells the markers of this run from those of earlier ones.
-    run: String,
+    /// Its name also tells the markers of this run from those of earlier ones.
+    folder: PathBuf,
     clusters: RefCell<Vec<Founded>>,
     /// Lets the founders of a cluster find each other.
     turn: tokio::sync::Mutex<()>,
@@ -35,7 +36,8 @@ pub(crate) struct Servers<'a> {
 
 struct Founded {
     cluster: Arc<Cluster>,
-    founders: Vec<String>,
+    /// The founders with their peer URLs, which tell the clusters of a suite apart.
+    founders: String,
     /// The numbers of the members that have not started yet.
     missing: Vec<usize>,
     /// When the suite began to stop the last server, while no server runs.
@@ -50,7 +52,7 @@ impl<'a> Servers<'a> {
         Ok(Self {
             listener: UnixListener::bind(Socket::inside(folder)?.path())?,
             setup,
-            run: folder.display().to_string(),
+            folder: folder.to_owned(),
             clusters: RefCell::default(),
             turn: tokio::sync::Mutex::default(),
         })
@@ -72,8 +74,11 @@ impl<'a> Servers<'a> {
             Err(error) => return Ok(stand_in.write_all(format!("{error}\n").as_bytes()).await?),
         };
         _ = stand_in.write_all(READY.as_bytes()).await;
-        _ = stand_in.read_u8().await;
         let cluster = self.clusters.borrow()[index].cluster.clone();
+        tokio::select! {
+            _ = stand_in.read_u8() => {}
+            () = cluster.removal(number) => {}
+        }
         let now = cluster.injector().monitor(|it| it.journal.now());
         if cluster.switch_off(number).await {
             self.clusters.borrow_mut()[index].stopped = Some(now);
@@ -92,10 +97,17 @@ impl<'a> Servers<'a> {
             None => self.place(&flags, on_cluster).await?,
         };
         let cluster = self.clusters.borrow()[index].cluster.clone();
-        let marking = fs::create_dir_all(flags.data_dir())
-            .and_then(|()| fs::write(&marker, format!("{index} {number} {}", self.run)));
+        let marking = fs::create_dir_all(flags.data_dir()).and_then(|()| {
+            fs::write(&marker, format!("{index} {number} {}", self.folder.display()))
+        });
         marking.map_err(|error| format!("cannot write {}: {error}", marker.display()))?;
-        cluster.switch_on(number, |config| flags.apply(config)).await?;
+        if let Err(error) = cluster.switch_on(number, |config| flags.apply(config)).await {
+            if cluster.has_yet_to_join(number) {
+                // The next attempt may have a corrected `--initial-cluster`.
+                _ = fs::remove_file(&marker);
+            }
+            return Err(error);
+        }
         if let Some(stopped) = self.clusters.borrow_mut()[index].stopped.take() {
             // The watches that the stop has ended may belong to a finished test.
             cluster.injector().monitor(|it| it.returned(PROGRAM, stopped));
@@ -106,27 +118,31 @@ impl<'a> Servers<'a> {
     /// The cluster and the member that have used a data directory in this run.
     fn marked(&self, marker: &Path) -> Option<(usize, usize)> {
         let text = fs::read_to_string(marker).ok()?;
-        let (index, number) = text.strip_suffix(&self.run)?.trim_end().split_once(' ')?;
+        let (index, number) =
+            text.strip_suffix(&*self.folder.to_string_lossy())?.trim_end().split_once(' ')?;
         let (index, number) = (index.parse().ok()?, number.parse().ok()?);
         let size = self.clusters.borrow().get::<usize>(index)?.cluster.size();
         (1..=size).contains(&number).then_some((index, number))
     }
 
-    /// Finds the cluster that waits for this founder, or creates one.
+    /// Finds the cluster that waits for this founder or that this member joins, or creates one.
     async fn place(&self, flags: &Flags, on_cluster: OnCluster<'_>) -> Result<(usize, usize)> {
         match fs::metadata(flags.data_dir().join("member")) {
             Err(error) if error.kind() == ErrorKind::NotFound => {}
             _ => return Err("it cannot open etcd's data; give an empty --data-dir".into()),
         }
-        let ((number, size), founders) = (flags.position()?, flags.founders());
+        let ((number, mut members), peer_tls) = (flags.members()?, certify_peers(&self.folder)?);
+        members.iter_mut().for_each(|it| it.peer_tls = peer_tls.clone());
+        let (founders, size) = (members[0].initial_cluster.clone(), members.len());
         let waits = |it: &Founded| it.founders == founders && it.missing.contains(&number);
         if !self.clusters.borrow().iter().any(waits) {
             if flags.wants_to_join() {
-                return Err("a member cannot join later; name it in every --initial-cluster".into());
+                return self.join(members.remove(number - 1), &members);
             } else if self.clusters.borrow().len() == CLUSTERS_MAX {
                 return Err(format!("a run has at most {CLUSTERS_MAX} clusters").into());
             }
-            let cluster = Cluster::switched_off(size, Injector::new(self.setup.monitor())).await?;
+            let cluster =
+                Cluster::switched_off(members, Injector::new(self.setup.monitor())).await?;
             on_cluster(cluster.clone());
             let (founders, missing) = (founders.clone(), (1..=size).collect());
             self.clusters.borrow_mut().push(Founded { cluster, founders, missing, stopped: None });
@@ -135,5 +151,16 @@ impl<'a> Servers<'a> {
         let index = clusters.iter().rposition(waits).expect("a cluster waits");
         clusters[index].missing.retain(|it| *it != number);
         Ok((index, number))
+    }
+
+    /// As in etcd, a member joins the cluster that answers at the peer URLs of the `others`.
+    fn join(&self, member: Config, others: &[Config]) -> Result<(usize, usize)> {
+        let clusters = self.clusters.borrow();
+        let urls = || others.iter().flat_map(|it| &it.listen_peer_urls);
+        let answers = |it: &Founded| urls().any(|url| it.cluster.has_peer_url(url));
+        let index = clusters.iter().rposition(answers).ok_or(
+            "cannot fetch cluster info from peer urls: no other member of --initial-cluster runs",
+        )?;
+        Ok((index, clusters[index].cluster.add(member)?))
     }
 }

@@ -105,3 +105,12 @@ fn a_service_is_compared_with_its_runs_without_faults() {
     Folder::with_program(command.args(["--start-when", "key b exists"]), program);
     Folder::with_script("duration 100ms").expect(&mut command, 1, "lost-value: a fell from 4 to 1");
 }
+
+#[test]
+fn a_lost_lock_concerns_only_its_process() {
+    // The shell takes the lock. A subshell is another process.
+    let lock = r#"post lease/grant '{"ID":"7","TTL":"600"}'; post lock/lock '{"name":"bA==","lease":"7"}'"#;
+    let folder = Folder::with_script("after first lock expire-lease");
+    folder.run(ONCE, &format!("{lock}; post kv/put '{{\"key\":\"YQ==\"}}'"), 1, "unfenced-write: ");
+    folder.run(ONCE, &format!("{lock}; (put)"), 0, "1 passed");
+}

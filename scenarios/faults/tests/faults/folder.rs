@@ -7,7 +7,7 @@ use std::process::Command;
 use tempfile::TempDir;
 
 /// `post ROUTE BODY` calls the JSON gateway at `$url`, and `put` writes the key `a`.
-const PRELUDE: &str = r#"url=$ETCD_ENDPOINTS
+pub(crate) const PRELUDE: &str = r#"url=$ETCD_ENDPOINTS
 send() { exec 3<>"/dev/tcp/127.0.0.1/${url##*:}" && printf 'POST /v3/%s HTTP/1.0\r\nContent-Length: %s\r\n\r\n%s' $1 ${#2} "$2" >&3; }
 post() { send "$@" && cat <&3; }
 put() { post kv/put '{"key":"YQ=="}' | grep '200 OK' >/dev/null; }

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use tokio::net::TcpSocket;
 
-use crate::folder::Folder;
+use crate::folder::{Folder, PRELUDE};
 
 const ONCE: &str = "--seeds 0 --shrink 0s --replays 0 --script script";
 /// `start NAME PORT FLAG...` starts a server as many suites do, and waits for its log line.
@@ -91,6 +91,46 @@ fn founders_form_one_cluster() {
 }
 
 #[test]
+fn a_member_joins_restarts_and_leaves() {
+    for scheme in ["http", "https"] {
+        let [one, two] = free_ports();
+        let (x, y) = (format!("{scheme}://127.0.0.1:1"), format!("{scheme}://127.0.0.1:2"));
+        let program = format!(
+            r#"{START} set -e; start x {one} --initial-advertise-peer-urls {x}; put; first=$url
+            join() {{ start y {two} --initial-cluster-state existing --initial-cluster x={x},y=$1; }}
+            (join {y}) && exit 1; grep 'member count is unequal' y.log
+            id=$(post cluster/member/add '{{"peerURLs":["{y}"],"isLearner":true}}' | grep -oP '"member":."ID":\K"\d+"')
+            join {y}; until (url=$first; post cluster/member/promote "{{\"ID\":$id}}" | grep '200 OK'); do sleep 0.1; done
+            until has_key; do sleep 0.1; done
+            kill $!; wait $!; join {y}; until put; do sleep 0.1; done
+            url=$first; until ! kill -0 $!; do post cluster/member/remove "{{\"ID\":$id}}"; sleep 0.1; done
+            until put; do sleep 0.1; done"#
+        );
+        Folder::with_script("").run(ONCE, &program, 0, "1 passed");
+    }
+}
+
+#[test]
+fn an_invariant_is_checked_on_each_cluster_of_the_suite() {
+    let [port] = free_ports();
+    let folder = Folder::with_script("");
+    fs::write(folder.path().join("check"), format!("{PRELUDE}{START} echo >>checks; has_key"))
+        .unwrap();
+    let run = |last_call, code, wanted| {
+        // Both clusters have the same port, and only the second one still runs at the end.
+        let program = format!(
+            "{START} rm -rf checks *.etcd; start a {port}; put; kill $!; wait $!; start b {port}; {last_call}"
+        );
+        let mut command = Folder::command(ONCE);
+        command.args(["--check", "bash check"]);
+        folder.expect(Folder::with_program(&mut command, &program), code, wanted);
+        assert_eq!(folder.read("checks"), "\n\n");
+    };
+    run("put", 0, "1 passed");
+    run("! has_key", 1, "It ran on cluster 2 of those");
+}
+
+#[test]
 fn a_server_that_cannot_start_says_why() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let (taken, [free]) = (taken.local_addr().unwrap().port(), free_ports());
@@ -98,7 +138,10 @@ fn a_server_that_cannot_start_says_why() {
         (format!("{taken}"), "cannot listen on 127.0.0.1"),
         (format!("{free} --max-txn-ops many"), "--max-txn-ops: invalid digit"),
         (format!("{free} --config-file a.yaml"), "--config-file a.yaml: No such file"),
-        (format!("{free} --initial-cluster-state existing"), "cannot join later"),
+        (
+            format!("{free} --initial-cluster-state existing"),
+            "no other member of --initial-cluster runs",
+        ),
         (format!("{free} --initial-cluster b=http://h:1"), "lacks the name \"a\""),
     ] {
         Folder::with_script("").run(ONCE, &format!("{START} start a {arguments}"), 1, reason);
