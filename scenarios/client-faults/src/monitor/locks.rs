@@ -31,8 +31,27 @@ pub(super) struct Locks {
 
 struct Claim {
     lease: i64,
-    /// The revision at which the key was deleted while it owned its lock.
-    lost: Option<i64>,
+    loss: Option<Loss>,
+}
+
+/// The state of a claim when its key was deleted.
+#[derive(Clone, Copy)]
+enum Loss {
+    Owner {
+        revision: i64,
+    },
+    /// The process may take the end of its wait for a grant, or only do other work. So its writes prove nothing.
+    Waiter,
+}
+
+impl Claim {
+    /// The revision at which the claim lost a lock that it owned.
+    fn lost(&self) -> Option<i64> {
+        match self.loss? {
+            Loss::Owner { revision } => Some(revision),
+            Loss::Waiter => None,
+        }
+    }
 }
 
 /// The key and the lease of a request for a lock. Client-side locks create a key with a lease if it is missing.
@@ -88,7 +107,7 @@ impl Locks {
             // A process that asks for a new lease has probably noticed its loss.
             Call::Grant => self
                 .claims
-                .retain(|(_, process), it| *process != sender.process || it.lost.is_none()),
+                .retain(|(_, process), it| *process != sender.process || it.loss.is_none()),
             _ => {
                 for range in call.deletes() {
                     let from =
@@ -109,7 +128,7 @@ impl Locks {
             if is_taken {
                 return;
             }
-            self.claims.insert((key, sender.process), Claim { lease, lost: None });
+            self.claims.insert((key, sender.process), Claim { lease, loss: None });
         }
     }
 
@@ -119,16 +138,18 @@ impl Locks {
         let name = name(&kv.key, kv.lease);
         let was_waiting =
             name != kv.key && keys.below(&name).any(|it| it.create_revision < kv.create_revision);
-        if was_waiting || !self.names.contains(&name) {
+        if !self.names.contains(&name) {
             let id = id.clone();
             self.claims.remove(&id);
+        } else if was_waiting {
+            claim.loss = Some(Loss::Waiter);
         } else {
-            claim.lost = Some(keys.revision);
+            claim.loss = Some(Loss::Owner { revision: keys.revision });
         }
     }
 
     pub(super) fn has_loss(&self) -> bool {
-        self.claims.values().any(|it| it.lost.is_some())
+        self.claims.values().any(|it| it.lost().is_some())
     }
 
     pub(super) fn executed(&mut self, exchange: &Exchange, keys: &Keys, now: Duration) {
@@ -143,9 +164,9 @@ impl Locks {
         };
         let own =
             self.claims.iter().filter(|((_, process), _)| *process == exchange.sender.process);
-        let losses = own.clone().filter_map(|((lock, _), it)| Some((lock, it.lost?)));
+        let losses = own.clone().filter_map(|((lock, _), it)| Some((lock, it.lost()?)));
         let is_locked = |((lock, _), it): (&(Bytes, u32), &Claim)| {
-            it.lost.is_some() || keys.has_lease(lock, it.lease)
+            it.loss.is_some() || keys.has_lease(lock, it.lease)
         };
         for KeyRange { key, .. } in reply.executed.iter().filter(is_unfenced).filter_map(range_of) {
             if self.is_lock(&key) {

@@ -162,6 +162,15 @@ fn a_directory_that_any_process_writes_without_a_lock_needs_no_fence() {
     }
 }
 
+#[test]
+fn a_waiter_that_has_lost_its_place_is_neither_accused_nor_an_excuse() {
+    let mut monitor = Monitor::default();
+    monitor.play(1, lock("/lock/a", 10), Confirmed).play(2, lock("/lock/b", 11), Confirmed);
+    monitor.expire("/lock/b").expire("/lock/a");
+    monitor.play(2, put("/data/j", "v"), Confirmed).reports(None);
+    monitor.play(1, put("/data/k", "v"), Confirmed).reports(Some("lost the lock /lock/a"));
+}
+
 /// A client that has written the constant `/id`.
 fn with_constant() -> Monitor {
     let mut monitor = Monitor::default();
