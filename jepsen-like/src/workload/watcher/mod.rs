@@ -27,6 +27,9 @@ mod watch;
 
 /// Time limit for opening a stream.
 const OPEN_PATIENCE: Duration = Duration::from_secs(2);
+/// The pause after a failed login doubles this often. A login that misses its deadline is still written to the log, so
+/// a constant pause could keep a slow cluster overloaded for ever.
+const LOGIN_DOUBLINGS_MAX: u32 = 4;
 /// How long a watcher waits for a response before it acts on its own, for example by requesting progress.
 const TICK: Duration = Duration::from_millis(100);
 /// The HTTP/2 flow-control window of a watcher that deliberately reads slowly.
@@ -113,7 +116,7 @@ impl<W: World> Watcher<W> {
         let client = self.recorder.new_client();
         let mut watches: Vec<Watch> = Vec::new();
         let mut is_narrow = self.habit == WatcherMode::Slow;
-        let mut silent_ticks_max = SILENT_TICKS;
+        let (mut silent_ticks_max, mut failed_logins) = (SILENT_TICKS, 0);
         if self.habit == WatcherMode::Complete {
             self.recorder.knowledge(|known| known.watched = Some(known.compacted));
         }
@@ -125,9 +128,10 @@ impl<W: World> Watcher<W> {
             }
             self.plan_watches(&mut watches, client, &mut dice);
             let member = self.members.pick(&mut dice);
-            let opened = self.open(member, is_narrow, &mut watches, &mut dice).await;
-            let Some(connection) = opened else {
-                self.machine.sleep(dice.millis(50..=300)).await;
+            let opening = self.open(member, is_narrow, &mut watches, &mut failed_logins, &mut dice);
+            let Some(connection) = opening.await else {
+                let factor = 1 << failed_logins.min(LOGIN_DOUBLINGS_MAX);
+                self.machine.sleep(dice.millis(50..=300) * factor).await;
                 continue;
             };
             let reason = self.follow(connection, &mut watches, silent_ticks_max, &mut dice).await;
@@ -172,6 +176,7 @@ impl<W: World> Watcher<W> {
         member: usize,
         is_narrow: bool,
         watches: &mut [Watch],
+        failed_logins: &mut u32,
         dice: &mut Dice,
     ) -> Option<Connection> {
         let window = if is_narrow { SLOW_WINDOW_BYTES } else { WINDOW_BYTES };
@@ -183,9 +188,9 @@ impl<W: World> Watcher<W> {
             requests.try_send(watch.create(member, id)).ok()?;
         }
         let token =
-            authenticate(&self.machine, channel.clone(), self.login.as_ref(), OPEN_PATIENCE)
-                .await?;
-        let mut client = client(channel, token).watch();
+            authenticate(&self.machine, channel.clone(), self.login.as_ref(), OPEN_PATIENCE).await;
+        *failed_logins = if token.is_some() { 0 } else { *failed_logins + 1 };
+        let mut client = client(channel, token?).watch();
         let opening = client.watch(ReceiverStream::new(queue));
         let response = self.machine.timeout(OPEN_PATIENCE, opening).await.ok()?.ok()?;
         Some(Connection { member, is_narrow, requests, responses: response.into_inner() })
