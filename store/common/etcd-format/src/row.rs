@@ -82,8 +82,7 @@ pub fn encoded_row_len(row: RowRef<'_>) -> usize {
 #[inline(always)]
 fn put_bytes(field: u8, bytes: &[u8], out: &mut impl BufMut) {
     if !bytes.is_empty() {
-        out.put_u8(field << 3 | WireType::LengthDelimited as u8);
-        encode_varint(bytes.len() as u64, out);
+        put_tagged(field << 3 | WireType::LengthDelimited as u8, bytes.len() as u64, out);
         out.put_slice(bytes);
     }
 }
@@ -91,8 +90,24 @@ fn put_bytes(field: u8, bytes: &[u8], out: &mut impl BufMut) {
 #[inline(always)]
 fn put_integer(field: u8, value: i64, out: &mut impl BufMut) {
     if value != 0 {
-        out.put_u8(field << 3 | WireType::Varint as u8);
-        encode_varint(value.cast_unsigned(), out);
+        put_tagged(field << 3 | WireType::Varint as u8, value.cast_unsigned(), out);
+    }
+}
+
+/// Appends a tag and a varint. Most numbers have up to four bytes, and take one write of a constant length.
+#[inline(always)]
+fn put_tagged(tag: u8, number: u64, out: &mut impl BufMut) {
+    let last = |at: u32| (number >> (7 * at)) as u8;
+    let more = |at: u32| last(at) | 0x80;
+    match number {
+        ..0x80 => out.put_slice(&[tag, last(0)]),
+        0x80..0x4000 => out.put_slice(&[tag, more(0), last(1)]),
+        0x4000..0x20_0000 => out.put_slice(&[tag, more(0), more(1), last(2)]),
+        0x20_0000..0x1000_0000 => out.put_slice(&[tag, more(0), more(1), more(2), last(3)]),
+        _ => {
+            out.put_u8(tag);
+            encode_varint(number, out);
+        }
     }
 }
 

@@ -3,12 +3,17 @@
 //! Rows are read in bounded chunks, and log entries may be applied between two chunks. A pin keeps compaction from
 //! removing the rows meanwhile. Members remove compacted rows at different times. So that they all get the same hash,
 //! rows that a compaction has made obsolete are skipped even if they are still stored.
+//!
+//! Concurrent calls for the same span share one pass. A later call reads the rows again, because it verifies the files.
+
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use detcd_etcd_format::RowHasher;
 use detcd_machine::{HashSource, HashSpan, KeptRows, Machine, Revision, SpanHash};
 use detcd_runtime::Runtime;
 use detcd_storage as storage;
 use openraft_rt::Instant;
+use tokio::sync::OnceCell;
 
 use super::State;
 use super::read::{ATTEMPTS_MAX, ReadError};
@@ -18,6 +23,26 @@ use super::read::{ATTEMPTS_MAX, ReadError};
 pub struct HashAnswer {
     pub revision: i64,
     pub hash: SpanHash,
+}
+
+/// The result of one pass over the rows; see [`State::hash_span`].
+type Pass = OnceCell<Option<u32>>;
+
+/// The passes that calls are waiting for, each with its epoch and span.
+#[derive(Default)]
+pub(super) struct Passes(Mutex<Vec<(u64, HashSpan, Weak<Pass>)>>);
+
+impl Passes {
+    fn join(&self, epoch: u64, span: HashSpan) -> Arc<Pass> {
+        let mut passes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        passes.retain(|(.., pass)| pass.upgrade().is_some_and(|pass| !pass.initialized()));
+        let running = passes.iter().find(|it| (it.0, it.1) == (epoch, span));
+        running.and_then(|(.., pass)| pass.upgrade()).unwrap_or_else(|| {
+            let pass = Arc::default();
+            passes.push((epoch, span, Arc::downgrade(&pass)));
+            pass
+        })
+    }
 }
 
 impl<R: Runtime> State<R> {
@@ -70,7 +95,8 @@ impl<R: Runtime> State<R> {
                     HashSource::Rows(span) => (span, current, self.pin(span.compact_revision)),
                 }
             };
-            if let Some(hash) = self.hash_span(span, epoch).await? {
+            let pass = self.hash_passes.join(epoch, span);
+            if let Some(hash) = *pass.get_or_try_init(|| self.hash_span(span, epoch)).await? {
                 return Ok(HashAnswer { revision: current, hash: SpanHash { span, hash } });
             }
         }
@@ -124,5 +150,23 @@ impl<R: Runtime> State<R> {
         }
         let rows = R::blocking(move || kept.finish()).await;
         self.is_still(epoch).then_some(rows)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_call_joins_only_a_running_pass_of_the_same_rows() {
+        let (passes, span) = (Passes::default(), HashSpan { compact_revision: 3, revision: 9 });
+        let running = passes.join(1, span);
+        let joins = |epoch, span| Arc::ptr_eq(&passes.join(epoch, span), &running);
+        assert!(joins(1, span));
+        assert!(!joins(2, span));
+        assert!(!joins(1, HashSpan { revision: 10, ..span }));
+        assert!(!joins(1, HashSpan { compact_revision: 4, ..span }));
+        running.set(Some(7)).unwrap();
+        assert!(!joins(1, span));
     }
 }

@@ -73,6 +73,7 @@ pub struct State<R: Runtime> {
     /// Likewise a copy from `core`, by member id.
     generations: Mutex<BTreeMap<u64, u64>>,
     storage: Storage<R>,
+    hash_passes: hash::Passes,
     /// Revisions that readers are using, with the number of readers. Compaction keeps the rows of these revisions.
     pins: Mutex<BTreeMap<i64, usize>>,
     applied: Watermark<u64>,
@@ -120,6 +121,7 @@ impl<R: Runtime> State<R> {
                 replacing: false,
             }),
             storage,
+            hash_passes: hash::Passes::default(),
             pins: Mutex::default(),
             applied,
             compacted: Watermark::new(-1),

@@ -12,6 +12,9 @@ use super::history::after;
 use super::pinned::ChunkSize;
 use super::shared::Shared;
 
+/// A fold keeps no rows, so it takes this many chunks at once. Otherwise it would spend much time on changing threads.
+const FOLDED_CHUNKS: usize = 8;
+
 impl<R: Runtime> Storage<R> {
     /// Returns the rows from `from` up to but excluding `to`, in revision order, including staged changes. Returns at
     /// most `rows_max` rows and stops after `bytes_max` bytes. The result is empty only if the range contains no rows.
@@ -33,7 +36,7 @@ impl<R: Runtime> Storage<R> {
         .await
     }
 
-    /// Like [`Self::scan`], but passes one chunk of rows to `target` without copying them. Also returns the revision
+    /// Like [`Self::scan`], but passes a few chunks of rows to `target` without copying them. Also returns the revision
     /// at which to continue, or `None` at the end.
     pub async fn fold<T: Send + 'static>(
         &self,
@@ -43,7 +46,9 @@ impl<R: Runtime> Storage<R> {
         take: fn(&mut T, Revision, RowRef<'_>),
     ) -> Result<(T, Option<Revision>), Error> {
         let folding = self.work(move |shared| {
-            let (size, mut reached) = (ChunkSize::of(&shared.options.sizes), from);
+            let ChunkSize { rows, bytes } = ChunkSize::of(&shared.options.sizes);
+            let [rows, bytes] = [rows, bytes].map(|it| it.saturating_mul(FOLDED_CHUNKS));
+            let (size, mut reached) = (ChunkSize { rows, bytes }, from);
             let next = visit(shared, from..to, size, &mut |at, row, _| {
                 take(&mut target, at, row);
                 reached = after(at);

@@ -16,10 +16,13 @@ use crate::member::Member;
 const KEYS: [&str; 4] = ["a", "b", "c", "d"];
 
 impl Member {
-    /// Puts each key twice.
+    /// Puts each key twice. The first revision has further rows, so that a hash needs several steps too.
     async fn with_history() -> Self {
         let member = Self::new().await;
-        for key in KEYS.repeat(2) {
+        let first = (b'0'..=b'9').chain(*b"a").map(|key| vec![key].into());
+        let success = first.map(|key| TxnOp::Put(Put { key, ..Put::default() })).collect();
+        member.apply(Command::Txn(Txn { success, ..Txn::default() })).await;
+        for key in KEYS.repeat(2).into_iter().skip(1) {
             member.put(key).await;
         }
         member.state.storage().flush().await.unwrap();
