@@ -294,6 +294,13 @@ fn command_bytes<R: Runtime>(entry: &Entry<R>) -> usize {
     }
 }
 
+fn cached_bytes<R: Runtime>(entry: &Entry<R>) -> usize {
+    match &entry.payload {
+        EntryPayload::Normal(proposal) => proposal.memory_bytes(),
+        EntryPayload::Blank | EntryPayload::Membership(_) => 0,
+    }
+}
+
 impl<R: Runtime> Shared<R> {
     fn read_recent(&self, start: u64, end: u64, bytes_max: usize) -> Option<Vec<Entry<R>>> {
         let first = self.recent.front()?.index();
@@ -318,7 +325,7 @@ impl<R: Runtime> Shared<R> {
         if self.recent.back().is_some_and(|last| last.index() + 1 != entry.index()) {
             self.clear_recent();
         }
-        self.recent_bytes += command_bytes::<R>(&entry);
+        self.recent_bytes += cached_bytes::<R>(&entry);
         self.recent.push_back(entry);
         let entries_max = self.recent_bytes_max / BYTES_PER_RECENT_ENTRY;
         while self.recent.len() > entries_max || self.recent_bytes > self.recent_bytes_max {
@@ -328,7 +335,7 @@ impl<R: Runtime> Shared<R> {
 
     fn drop_oldest(&mut self) {
         let dropped = self.recent.pop_front();
-        self.recent_bytes -= dropped.as_ref().map_or(0, command_bytes::<R>);
+        self.recent_bytes -= dropped.as_ref().map_or(0, cached_bytes::<R>);
         assert!(!self.recent.is_empty() || self.recent_bytes == 0, "an empty cache has no bytes");
     }
 
@@ -340,9 +347,9 @@ impl<R: Runtime> Shared<R> {
     fn truncate_recent(&mut self, keep_through: Option<u64>) {
         while self.recent.back().is_some_and(|last| keep_through.is_none_or(|k| last.index() > k)) {
             let dropped = self.recent.pop_back();
-            self.recent_bytes -= dropped.as_ref().map_or(0, command_bytes::<R>);
+            self.recent_bytes -= dropped.as_ref().map_or(0, cached_bytes::<R>);
         }
-        let bytes: usize = self.recent.iter().map(command_bytes::<R>).sum();
+        let bytes: usize = self.recent.iter().map(cached_bytes::<R>).sum();
         assert_eq!(self.recent_bytes, bytes, "the cache counts only its own entries");
     }
 }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use detcd_machine::{Command, Requester};
+use detcd_machine::{Command, Compare, Requester, Txn, TxnOp};
 use detcd_state::Answer;
 
 use super::codec;
@@ -71,6 +71,25 @@ impl Proposal {
         let decoded = codec::decode_command(self.inner.bytes.clone())?;
         Ok(self.inner.decoded.get_or_init(|| decoded))
     }
+
+    /// The size of both forms. A decoded transaction can be many times as large as its encoding.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        match self.decoded() {
+            Ok((_, Command::Txn(txn))) => self.bytes().len() + list_bytes(txn),
+            _ => self.bytes().len(),
+        }
+    }
+}
+
+/// The memory of a transaction's lists. Its keys and values are slices of the encoding.
+fn list_bytes(txn: &Txn) -> usize {
+    let nested = txn.success.iter().chain(&txn.failure).map(|op| match op {
+        TxnOp::Txn(nested) => list_bytes(nested),
+        TxnOp::Range(_) | TxnOp::Put(_) | TxnOp::DeleteRange(_) => 0,
+    });
+    txn.compare.capacity() * size_of::<Compare>()
+        + (txn.success.capacity() + txn.failure.capacity()) * size_of::<TxnOp>()
+        + nested.sum::<usize>()
 }
 
 impl PartialEq for Proposal {
@@ -110,6 +129,15 @@ mod tests {
     use detcd_machine::Put;
 
     use super::*;
+
+    #[test]
+    fn the_memory_of_a_transaction_includes_its_nested_operations() {
+        let put = TxnOp::Put(Put { key: "k".into(), ..Put::default() });
+        let nested = TxnOp::Txn(Txn { failure: vec![put; 60], ..Txn::default() });
+        let txn = Command::Txn(Txn { success: vec![nested; 60], ..Txn::default() });
+        let proposal = Proposal::new(&Requester::Anonymous, &txn);
+        assert!(proposal.memory_bytes() > 60 * 60 * size_of::<TxnOp>());
+    }
 
     #[test]
     fn a_decoded_command_shares_the_buffer_of_its_proposal() {
