@@ -44,7 +44,9 @@ pub fn within_deadline<R: Runtime, B>(
 
 /// Parses the client's timeout: at most eight digits and a unit.
 pub fn timeout(headers: &HeaderMap) -> Result<Option<Duration>, Status> {
-    let Some(value) = headers.get(TIMEOUT) else { return Ok(None) };
+    let Some(value) = headers.get(const { http::HeaderName::from_static(TIMEOUT) }) else {
+        return Ok(None);
+    };
     let parsed = value.to_str().ok().and_then(parse);
     let timeout = parsed.ok_or_else(|| {
         Status::internal(format!(

@@ -11,7 +11,8 @@ mod simple;
 use detcd_config::{AuthToken, Config};
 use detcd_machine::{AuthCommand, Requester};
 use detcd_runtime::Runtime;
-use http::{HeaderMap, HeaderValue};
+use http::header::AUTHORIZATION;
+use http::{HeaderMap, HeaderName, HeaderValue};
 use tonic::metadata::MetadataMap;
 
 pub use self::jwt::{JwtTokens, KeyError};
@@ -20,13 +21,13 @@ pub use self::local::{ACCEPTS_LOCAL_TOKEN, LOCAL_TOKEN_PREFIX};
 pub use self::simple::SimpleTokens;
 
 /// The metadata keys that may contain a token, in order of precedence.
-const TOKEN_KEYS: [&str; 2] = ["token", "authorization"];
+static TOKEN_KEYS: [HeaderName; 2] = [HeaderName::from_static("token"), AUTHORIZATION];
 
 /// An optional, case-sensitive prefix of a token. As in etcd, it may appear in `token` as well as in `authorization`.
 const SCHEME: &[u8] = b"Bearer ";
 
 /// The metadata key for the user that the client's certificate names. Only [`certify`] may set it.
-const CERTIFICATE_KEY: &str = "detcd-certificate-user";
+const CERTIFICATE_KEY: HeaderName = HeaderName::from_static("detcd-certificate-user");
 
 /// How a request identifies its user.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,11 +41,12 @@ pub enum Credential {
 impl Credential {
     /// Extracts the credential from a request's metadata. A token takes precedence over a certificate.
     pub fn of(metadata: &MetadataMap) -> Self {
-        if let Some(value) = TOKEN_KEYS.iter().find_map(|key| metadata.get(*key)) {
-            let value = value.as_encoded_bytes();
+        let headers: &HeaderMap = metadata.as_ref();
+        if let Some(value) = TOKEN_KEYS.iter().find_map(|key| headers.get(key)) {
+            let value = value.as_bytes();
             return Self::Token(value.strip_prefix(SCHEME).unwrap_or(value).to_vec());
         }
-        let user = metadata.get(CERTIFICATE_KEY).map(|user| user.as_encoded_bytes().to_vec());
+        let user = headers.get(CERTIFICATE_KEY).map(|user| user.as_bytes().to_vec());
         match user.map(String::from_utf8) {
             Some(Ok(user)) => Self::Certificate(user),
             _ => Self::None,
@@ -191,7 +193,7 @@ mod tests {
             }
         };
         assert_eq!(sent(&[]), None);
-        for key in TOKEN_KEYS {
+        for key in TOKEN_KEYS.each_ref().map(HeaderName::as_str) {
             assert_eq!(sent(&[(key, "abc.7")]).unwrap(), "abc.7");
             assert_eq!(sent(&[(key, "Bearer abc.7")]).unwrap(), "abc.7");
             assert_eq!(sent(&[(key, "bearer abc.7")]).unwrap(), "bearer abc.7");

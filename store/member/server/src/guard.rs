@@ -1,6 +1,6 @@
 //! Checks every gRPC call before its service answers, and rewords tonic's errors afterwards.
 
-use axum::http::{HeaderMap, Request, Response};
+use axum::http::{HeaderMap, HeaderName, Request, Response};
 use detcd_api::{Error, MESSAGE_BYTES_MAX};
 use detcd_auth as auth;
 use detcd_replica::Replica;
@@ -73,7 +73,7 @@ fn admit(
 }
 
 pub(super) fn needs_leader(headers: &HeaderMap) -> bool {
-    headers.get("hasleader").is_some_and(|value| value == "true")
+    headers.get(const { HeaderName::from_static("hasleader") }).is_some_and(|value| value == "true")
 }
 
 #[cfg(test)]
