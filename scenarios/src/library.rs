@@ -32,6 +32,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("broken-watches"),
     script!("stale-reads"),
     script!("reads-in-a-minority"),
+    script!("reads-skip-a-paused-follower"),
     script!("failing-disks"),
     script!("failing-calls"),
     script!("full-disk"),

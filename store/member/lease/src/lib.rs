@@ -21,7 +21,6 @@ mod expiry;
 mod lessor;
 mod pacing;
 mod renew;
-mod sole_member;
 
 pub use self::deadlines::Deadlines;
 pub use self::lessor::Lessor;

@@ -12,7 +12,6 @@ use openraft_rt::Instant;
 use super::deadlines::InstantOf;
 use super::expiry::Renewal;
 use super::lessor::Lessor;
-use super::sole_member;
 
 /// How often a waiting renewal checks whether the lease's revocation or checkpoint has finished.
 const SETTLING_POLL: Duration = Duration::from_millis(10);
@@ -110,11 +109,11 @@ impl<R: Runtime> Lessor<R> {
 
     /// Waits until this member has applied everything that was acknowledged before the call.
     async fn catch_up(&self, term: u64) -> Result<(), LeaderError> {
-        let index = match sole_member::commit_index(&self.raft, term) {
-            Some(index) => index,
-            None => self.local.read_index_in_term(term).await?,
-        };
-        self.state.applied(index).await;
+        let read = self.local.own_read_log_id().await?;
+        if read.leader_id.term != term {
+            return Err(LeaderError::NotLeader);
+        }
+        self.state.applied(read.index).await;
         Ok(())
     }
 

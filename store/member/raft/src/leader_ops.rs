@@ -16,7 +16,7 @@ use super::network::Links;
 use super::proposal_limit::{Admitted, Answering, InFlight};
 use super::read_batching::{Readers, Unserved};
 use super::read_index::{self, ReadIndexRounds};
-use super::{LogId, Proposal, Raft, RaftVote, Reply};
+use super::{LogId, Proposal, Raft, RaftVote, Reply, sole_member};
 use crate::observer::{Observation, Observer};
 
 /// How often `settled` checks whether all proposals have been answered.
@@ -198,6 +198,14 @@ impl<R: Runtime> LeaderOps<R> {
     /// Returns the read index with the leader's term.
     pub async fn read_log_id(&self) -> Result<LogId, LeaderError> {
         self.readers.join().await.unwrap_or_else(|unserved| Err(unserved.into()))
+    }
+
+    /// Like [`read_log_id`](Self::read_log_id), but valid only for reads of this member's own state.
+    pub async fn own_read_log_id(&self) -> Result<LogId, LeaderError> {
+        match sole_member::committed(&self.raft) {
+            Some(read) => Ok(read),
+            None => self.read_log_id().await,
+        }
     }
 
     /// Like [`read_log_id`](Self::read_log_id), but for client reads that wait on the follower `voter`. `vote` is the

@@ -44,6 +44,7 @@ mod runtime;
 mod send_snapshot;
 mod slot;
 mod snapshot_transfers;
+mod sole_member;
 mod stored_vote;
 mod stream_pool;
 mod ticks;
@@ -116,6 +117,12 @@ pub type StoredMembership =
 /// Whether `id` is a voter. During joint consensus, either voter set counts.
 pub fn is_voter(stored: &StoredMembership, id: u64) -> bool {
     stored.membership().get_joint_config().iter().any(|voters| voters.contains(&id))
+}
+
+/// Whether `id` is a quorum by itself. Unlike openraft's `voter_ids`, this allocates nothing.
+pub fn is_only_voter(stored: &StoredMembership, id: u64) -> bool {
+    let mut voters = stored.membership().get_joint_config().iter().flatten();
+    is_voter(stored, id) && voters.all(|voter| *voter == id)
 }
 
 pub type Membership = openraft::Membership<u64, MemberNode>;

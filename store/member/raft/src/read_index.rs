@@ -17,13 +17,17 @@ use openraft_rt::{AsyncRuntime, Instant, Select2, WatchReceiver};
 
 use super::leader_ops::LeaderError;
 use super::network::Links;
-use super::{LogId, MemberNode, Membership, Raft, RaftVote, is_voter};
+use super::{LogId, MemberNode, Membership, Raft, RaftVote, is_only_voter};
 
 /// Interval at which a new leader checks whether an entry of its term is committed.
 const COMMIT_POLL: Duration = Duration::from_millis(5);
 
 /// Delay before retrying a round that got no quorum.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+
+/// A round first asks only the voters that confirmed the last one, which saves half of the messages. It asks the others
+/// after this time.
+const HEAD_START: Duration = Duration::from_millis(2);
 
 /// Asks the voters, in consecutive rounds, whether they still follow this leader.
 pub(super) struct ReadIndexRounds<R: Runtime> {
@@ -37,6 +41,8 @@ pub(super) struct ReadIndexRounds<R: Runtime> {
     /// Voters with a request in flight. Each voter gets one request at a time, so requests to an unresponsive voter do
     /// not pile up.
     asked: BTreeSet<u64>,
+    /// The members that have confirmed the current round, or else the last one.
+    confirmed: BTreeSet<u64>,
 }
 
 /// The state of this member as a leader.
@@ -66,8 +72,8 @@ pub(super) enum Confirmed {
 
 impl<R: Runtime> ReadIndexRounds<R> {
     pub(super) fn new(raft: Raft<R>, links: Links<R>, member_id: u64, patience: Duration) -> Self {
-        let (asking, asked) = (FuturesUnordered::new(), BTreeSet::new());
-        Self { raft, links, member_id, patience, round: 0, asking, asked }
+        let (asking, asked, confirmed) = Default::default();
+        Self { raft, links, member_id, patience, round: 0, asking, asked, confirmed }
     }
 
     /// Returns the log id for a read index, once a quorum has confirmed this member's leadership. The entry is
@@ -99,33 +105,50 @@ impl<R: Runtime> ReadIndexRounds<R> {
             }
         };
         self.round += 1;
-        let mut confirmed = BTreeSet::from([self.member_id]);
-        let me = self.member_id;
-        for voter in leader_state.membership.voter_ids().filter(|voter| *voter != me) {
-            self.ask(voter, &leader_state);
+        let fastest = std::mem::replace(&mut self.confirmed, BTreeSet::from([self.member_id]));
+        if is_quorum(&leader_state.membership, &fastest) {
+            match R::timeout(HEAD_START, self.collect(&fastest, &leader_state)).await {
+                Ok(Err(LeaderError::NoQuorum)) | Err(_) => {}
+                Ok(decided) => return decided.map(|()| committed),
+            }
         }
-        while !is_quorum(&leader_state.membership, &confirmed) {
+        let voters = leader_state.membership.voter_ids().collect();
+        self.collect(&voters, &leader_state).await.map(|()| committed)
+    }
+
+    /// Asks `voters` until a quorum has confirmed the current round.
+    async fn collect(
+        &mut self,
+        voters: &BTreeSet<u64>,
+        leader_state: &LeaderState,
+    ) -> Result<(), LeaderError> {
+        for voter in voters {
+            self.ask(*voter, leader_state);
+        }
+        while !is_quorum(&leader_state.membership, &self.confirmed) {
             let Some(Answer { round, voter, result }) = self.asking.next().await else {
                 return Err(LeaderError::NoQuorum);
             };
             self.asked.remove(&voter);
             if round != self.round {
                 // The request came from an earlier round, so its answer proves nothing for the current one.
-                self.ask(voter, &leader_state);
+                if voters.contains(&voter) {
+                    self.ask(voter, leader_state);
+                }
                 continue;
             }
             match result {
-                Confirmed::Yes => _ = confirmed.insert(voter),
+                Confirmed::Yes => _ = self.confirmed.insert(voter),
                 Confirmed::No => return Err(LeaderError::NotLeader),
                 Confirmed::Unknown => {}
             }
         }
-        Ok(committed)
+        Ok(())
     }
 
     fn ask(&mut self, voter: u64, leader_state: &LeaderState) {
         let Some(node) = leader_state.membership.get_node(&voter).cloned() else { return };
-        if self.asked.insert(voter) {
+        if !self.confirmed.contains(&voter) && self.asked.insert(voter) {
             let (links, vote, round) = (self.links.clone(), leader_state.vote, self.round);
             // Each request runs in its own task, because `self.asking` is polled only during a round. A slow request,
             // such as one that still has to connect, must keep making progress after its round has ended.
@@ -178,8 +201,7 @@ pub(super) async fn leader_state<R: Runtime>(raft: &Raft<R>) -> Result<LeaderSta
 pub fn quorum_silence<R: Runtime>(raft: &Raft<R>) -> Option<Duration> {
     let metrics = raft.metrics();
     let metrics = metrics.borrow_watched();
-    let stored = &metrics.membership_config;
-    let is_alone = is_voter(stored, metrics.id) && stored.voter_ids().count() == 1;
+    let is_alone = is_only_voter(&metrics.membership_config, metrics.id);
     let acknowledged = metrics.last_quorum_acked.as_ref().filter(|_| !is_alone)?;
     Some(acknowledged.elapsed())
 }

@@ -10,7 +10,9 @@ use std::time::Duration;
 
 use detcd_config::Config;
 use detcd_raft::leader_ops::LeaderError;
-use detcd_raft::{LeaderContact, MemberNode, Raft, Unavailable, leader_of, quorum_silence};
+use detcd_raft::{
+    LeaderContact, MemberNode, Raft, Unavailable, is_only_voter, leader_of, quorum_silence,
+};
 use detcd_runtime::Runtime;
 use futures_util::FutureExt;
 use openraft_rt::{Instant as _, WatchReceiver};
@@ -96,7 +98,7 @@ impl<R: Runtime> LeaderTracker<R> {
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();
         let mut unanswered = self.unanswered.lock().unwrap_or_else(PoisonError::into_inner);
-        if known.is_some() || metrics.membership_config.voter_ids().all(|id| id == self.member_id) {
+        if known.is_some() || is_only_voter(&metrics.membership_config, self.member_id) {
             // After a membership change, the same term may need the first answer of another quorum.
             *unanswered = None;
             return known.unwrap_or_default();

@@ -54,7 +54,7 @@ impl<R: Runtime> Reads<R> {
         self.leadership
             .ask_leader(Idempotent::Yes, |leader| async move {
                 if leader == Leader::This {
-                    let read = self.local.read_log_id().await?;
+                    let read = self.local.own_read_log_id().await?;
                     return Ok(ReadIndex {
                         index: read.index,
                         term: read.leader_id.term,

@@ -48,7 +48,7 @@ impl<R: Runtime> Reconfigurer<R> {
         }
     }
 
-    /// `lease/sole_member` requires that these metrics show a new member before it becomes a voter.
+    /// `raft/sole_member` requires that these metrics show a new member before it becomes a voter.
     fn next_step(&self) -> Option<Steps> {
         assert!(self.turn.try_lock().is_err(), "a step is chosen in the turn that commits it");
         let metrics = self.raft.metrics();

@@ -7,7 +7,7 @@ use detcd_api::peer;
 use detcd_membership::bootstrap::STARTING;
 use detcd_raft::caller::Caller;
 use detcd_raft::peers::REMOVED;
-use detcd_raft::{StoredMembership, is_voter};
+use detcd_raft::{StoredMembership, is_only_voter};
 use detcd_runtime::Runtime;
 use detcd_telemetry::throttle::KeyedThrottle;
 use openraft_rt::WatchReceiver;
@@ -107,8 +107,7 @@ impl<R: Runtime> Admission<R> {
         let lists = |stored: &StoredMembership| stored.membership().get_node(&sender).is_some();
         let is_listed =
             lists(&metrics.membership_config) || lists(&metrics.committed_membership_config);
-        let is_sole_voter = is_voter(&metrics.membership_config, self.member_id)
-            && metrics.membership_config.voter_ids().count() == 1;
+        let is_sole_voter = is_only_voter(&metrics.membership_config, self.member_id);
         if history.lineage.is_related(&caller.lineage) {
             if history.removed.contains(&sender) {
                 // A leader that removes itself must still commit that change and hand over.

@@ -1,26 +1,26 @@
-//! Lets the only member of a cluster renew leases without a round of leadership confirmation.
+//! Lets the only member of a cluster serve reads and renew leases without a round of leadership confirmation.
 //!
 //! The decision uses openraft's metrics, which lag behind its state. This is safe, because a new member starts as a
 //! learner, and `reconfigure` makes it a voter only after the same metrics show that it has caught up. So no newer
 //! leader exists while the metrics show no other member.
 
-use detcd_raft::{Raft, StoredMembership, is_voter};
 use detcd_runtime::Runtime;
 use openraft::ServerState;
 use openraft_rt::WatchReceiver;
 
-/// Returns a commit index if this member leads in `term` and has no peers. The index covers all writes that former
-/// members acknowledged. It may miss this member's latest writes, but those are applied before they are acknowledged.
-pub(super) fn commit_index<R: Runtime>(raft: &Raft<R>, term: u64) -> Option<u64> {
+use crate::{LogId, Raft, StoredMembership, is_voter};
+
+/// Returns a committed entry of this member's term if it leads and has no peers. The entry follows all writes that former
+/// members acknowledged. It may precede this member's latest writes, but those are applied before they are acknowledged.
+pub(super) fn committed<R: Runtime>(raft: &Raft<R>) -> Option<LogId> {
     let metrics = raft.metrics();
     let metrics = metrics.borrow_watched();
-    let committed = metrics.local_committed.filter(|id| id.leader_id.term == term)?;
-    let leads = metrics.running_state.is_ok()
-        && metrics.state == ServerState::Leader
-        && metrics.current_term == term;
+    let committed =
+        metrics.local_committed.filter(|id| id.leader_id.term == metrics.current_term)?;
+    let leads = metrics.running_state.is_ok() && metrics.state == ServerState::Leader;
     let is_sole =
         is_alone(metrics.id, &metrics.committed_membership_config, &metrics.membership_config);
-    (leads && is_sole).then_some(committed.index)
+    (leads && is_sole).then_some(committed)
 }
 
 fn is_alone(id: u64, committed: &StoredMembership, effective: &StoredMembership) -> bool {
@@ -31,9 +31,8 @@ fn is_alone(id: u64, committed: &StoredMembership, effective: &StoredMembership)
 mod tests {
     use std::collections::{BTreeMap, BTreeSet};
 
-    use detcd_raft::{MemberNode, Membership};
-
     use super::*;
+    use crate::{MemberNode, Membership};
 
     fn stored(voters: &[u64], learners: &[u64]) -> StoredMembership {
         let nodes: BTreeMap<u64, MemberNode> =
