@@ -557,3 +557,34 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use detcd_machine::{Command, Put, Requester, Txn, TxnOp};
+    use detcd_runtime::tokio::TokioRuntime;
+
+    use super::*;
+    use crate::Proposal;
+
+    #[test]
+    fn the_decoded_operations_of_recent_entries_fit_into_the_cache() {
+        let put = TxnOp::Put(Put { key: "k".into(), ..Put::default() });
+        let nested = TxnOp::Txn(Txn { failure: vec![put; 30], ..Txn::default() });
+        let txn = Command::Txn(Txn { success: vec![nested; 30], ..Txn::default() });
+        let mut shared = Shared::<TokioRuntime> {
+            vote: None,
+            committed: None,
+            transfers: SnapshotTransfers::default(),
+            recent: VecDeque::new(),
+            recent_bytes: 0,
+            recent_bytes_max: 10 * 30 * 30 * size_of::<TxnOp>(),
+            effective: EffectiveMembership::default(),
+        };
+        for index in 1..100 {
+            let id = codec::log_id(wal::Position { term: 1, node: 1, index });
+            let payload = EntryPayload::Normal(Proposal::new(&Requester::Anonymous, &txn));
+            shared.push_recent(Entry::<TokioRuntime>::new(id, payload));
+        }
+        assert!((1..10).contains(&shared.recent.len()), "{} entries", shared.recent.len());
+    }
+}

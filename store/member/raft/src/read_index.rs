@@ -28,6 +28,8 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// A round first asks only the voters that confirmed the last one, which saves half of the messages. It asks the others
 /// after this time.
 const HEAD_START: Duration = Duration::from_millis(2);
+/// One in this many rounds asks all voters at once, so that the fastest voters get the head start.
+const ROUNDS_PER_RACE: u64 = 64;
 
 /// Asks the voters, in consecutive rounds, whether they still follow this leader.
 pub(super) struct ReadIndexRounds<R: Runtime> {
@@ -105,9 +107,11 @@ impl<R: Runtime> ReadIndexRounds<R> {
             }
         };
         self.round += 1;
-        let fastest = std::mem::replace(&mut self.confirmed, BTreeSet::from([self.member_id]));
-        if is_quorum(&leader_state.membership, &fastest) {
-            match R::timeout(HEAD_START, self.collect(&fastest, &leader_state)).await {
+        let previous = std::mem::replace(&mut self.confirmed, BTreeSet::from([self.member_id]));
+        if !self.round.is_multiple_of(ROUNDS_PER_RACE)
+            && is_quorum(&leader_state.membership, &previous)
+        {
+            match R::timeout(HEAD_START, self.collect(&previous, &leader_state)).await {
                 Ok(Err(LeaderError::NoQuorum)) | Err(_) => {}
                 Ok(decided) => return decided.map(|()| committed),
             }

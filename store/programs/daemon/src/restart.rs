@@ -17,7 +17,7 @@ use crate::settings::Invocation;
 const PURGE_DELAY: &str = "MIMALLOC_PURGE_DELAY";
 const SMALL_LIMIT_BYTES: u64 = 256 << 20;
 
-/// Under a small limit, makes the allocator return freed memory at once. By default, it keeps it for 100 ms, which
+/// Under a small limit, makes the allocator return freed memory at once. The usual delay of 100 ms
 /// saves page faults.
 pub(crate) fn fit_allocator() {
     if env::var_os(PURGE_DELAY).is_none()

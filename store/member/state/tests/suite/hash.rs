@@ -1,6 +1,7 @@
-//! Operators compare the hash of the whole state between members of different releases.
+//! Operators compare hashes between members, which may run different releases.
 
 use detcd_machine::*;
+use futures_util::FutureExt;
 
 use crate::member::Member;
 
@@ -43,4 +44,21 @@ async fn the_newest_hash_covers_the_writes_after_a_compaction_of_revision_0() {
     let (_, before) = member.state.hash_whole().await.unwrap();
     member.put("b").await;
     assert_ne!(member.state.hash_whole().await.unwrap().1, before);
+}
+
+#[tokio::test]
+async fn concurrent_hashes_share_a_pass_and_survive_its_cancellation() {
+    let member = Member::new().await;
+    for _ in 0..2_000 {
+        member.put("a").await;
+    }
+    let expected = member.state.newest_hash().await.unwrap();
+    let mut calls = [(); 3].map(|()| Box::pin(member.state.newest_hash()));
+    for call in &mut calls {
+        assert!(call.now_or_never().is_none(), "a long hash yields");
+    }
+    let [cancelled, successor, waiting] = calls;
+    drop(cancelled);
+    assert_eq!(successor.await.unwrap(), expected);
+    assert_eq!(waiting.now_or_never().expect("the pass has ended").unwrap(), expected);
 }
