@@ -16,7 +16,8 @@ use crate::row::Revision;
 pub(crate) struct History {
     /// The current generation; `None` if the key is deleted.
     open: Option<Generation>,
-    /// Most keys have neither a lease nor a deletion, and then need only the space of this pointer.
+    /// Most keys have neither a lease nor a deletion, and then need only the space of this pointer. `None` means
+    /// that no stored put has a lease.
     extra: Option<Box<Extra>>,
 }
 
@@ -47,8 +48,8 @@ pub(crate) struct Seen {
     pub(crate) revision: Revision,
     pub(crate) create_revision: i64,
     pub(crate) version: i64,
-    /// The attached lease, which the index keeps only for the newest revision of a live key. If `None`, the lease must
-    /// be read from the row.
+    /// The attached lease, which the index knows for the newest revision of a live key, and for keys without leases and
+    /// deletions. If `None`, the lease must be read from the row.
     pub(crate) lease: Option<i64>,
 }
 
@@ -70,7 +71,7 @@ impl History {
         if let Some(open) = &self.open
             && let Some(at) = open.newest_at(bound)
         {
-            let lease = (at + 1 == open.puts.len()).then_some(self.lease());
+            let lease = (at + 1 == open.puts.len() || self.extra.is_none()).then_some(self.lease());
             return Some(Seen { lease, ..open.seen(at) });
         }
         let started = self.closed().partition_point(|closed| closed.started() <= bound);
@@ -237,6 +238,22 @@ mod tests {
         assert_eq!(seen(6), None);
         assert_eq!(seen(7), Some((7, 7, 1, None)));
         assert_eq!(seen(9), Some((8, 7, 2, Some(9))));
+    }
+
+    #[test]
+    fn an_old_lease_is_known_only_while_no_stored_put_has_one() {
+        let mut history = History::default();
+        let lease_at = |history: &History, main| history.seen_at(at(main)).unwrap().lease;
+        history.put(at(2), 0);
+        history.put(at(3), 0);
+        assert_eq!(lease_at(&history, 2), Some(0));
+        history.put(at(4), 9);
+        history.put(at(5), 0);
+        history.compact(4, usize::MAX, &mut Vec::new());
+        assert_eq!(lease_at(&history, 4), None);
+        history.compact(5, usize::MAX, &mut Vec::new());
+        history.put(at(6), 0);
+        assert_eq!(lease_at(&history, 5), Some(0));
     }
 
     #[test]

@@ -48,14 +48,15 @@ impl History {
             removed.push(deleted);
             extra.closed.remove(0);
         }
-        self.extra.take_if(|extra| extra.lease == 0);
-        match &mut self.open {
-            Some(open) => {
-                let superseded = open.superseded(bound);
-                open.drop_front(superseded, full, removed)
-            }
-            None => true,
+        let is_done = self.open.as_mut().is_none_or(|open| {
+            let superseded = open.superseded(bound);
+            open.drop_front(superseded, full, removed)
+        });
+        // An older put may have a lease.
+        if self.open.as_ref().is_none_or(|open| open.puts.len() == 1) {
+            self.extra.take_if(|extra| extra.lease == 0);
         }
+        is_done
     }
 }
 
