@@ -89,7 +89,7 @@ pub(crate) struct Run {
     /// Rewrites keys in watched ranges during the faults, so that a watch can miss events
     #[arg(long)]
     pub(crate) traffic: bool,
-    /// A shell command that verifies your own invariant after each run; it must exit with status 0
+    /// A shell command that verifies your own invariant on each cluster after a run; it must exit with status 0
     #[arg(long, value_name = "COMMAND")]
     pub(crate) check: Option<String>,
     /// The kinds of random faults, or `all`, or `none` [default: all except restore-snapshot]
@@ -109,8 +109,8 @@ pub(crate) struct Run {
     /// The time for shrinking the faults of the first failure; 0s turns shrinking off
     #[arg(long, default_value = "2m", value_parser = |it: &str| script::parse(it, |line| line.duration()))]
     pub(crate) shrink: Duration,
-    /// How often the first failure is replayed
-    #[arg(long, default_value_t = 3)]
+    /// How often the first failure is replayed; a service has the default 8
+    #[arg(long, default_value_t = 3, default_value_if("service", "true", "8"))]
     pub(crate) replays: u8,
     /// The folder for pages, scripts and junit.xml
     #[arg(long, default_value = "detcd-faults-report", value_name = "FOLDER")]

@@ -1,7 +1,7 @@
 //! The part of the check `repeated-write` that follows compare-and-swap updates.
 //!
 //! After a lost reply, a loop reads its own result and updates that again. The comparison holds both times. So the
-//! only sign is that its next write to the key makes the same change.
+//! only sign is that the loop's next write to the key makes the same change.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -9,7 +9,7 @@ use client_faults::{Ends, Upstream};
 use detcd_node::api::ApiRouter;
 use detcd_node::grpc::{Server, ServerOptions};
 use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
-use detcd_node::runtime::{Listener, Network};
+use detcd_node::runtime::{Listener, Network, Runtime};
 use detcd_node::tasks::Tasks;
 use detcd_node::tls::Acceptor;
 use tokio::time::sleep;
@@ -60,7 +60,11 @@ impl ClientPort {
                 sleep(PAUSE).await;
                 continue;
             };
-            let process = owners.find(&client, &address);
+            // The search can take milliseconds, which would pause the member.
+            let server = address.clone();
+            let search = TokioRuntime::blocking(move || (owners.find(&client, &server), owners));
+            let process;
+            (process, owners) = search.await;
             if let Entry::Vacant(place) = backlogs.entry(process) {
                 let (sender, backlog) = Backlog::new(&address);
                 let listening = self.server(process).listen(&backlog, &address, &tasks).await;

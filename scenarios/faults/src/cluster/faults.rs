@@ -173,8 +173,8 @@ impl Cluster {
     async fn restore(self: &Arc<Self>, is_bumped: bool) -> Result {
         let file = lock(&self.snapshot).clone().ok_or("no `save-snapshot` has succeeded")?;
         let _turn = self.lifecycle.lock().await;
-        if !self.members().iter().all(|member| member.is_founder()) {
-            return Err("a cluster that a member has joined cannot be restored".into());
+        if !self.members().iter().all(|member| member.is_founder() && member.is_in_cluster()) {
+            return Err("a cluster cannot be restored after a change of its members".into());
         }
         self.stop().await;
         let bump =

@@ -23,12 +23,15 @@ pub(super) struct Member {
     pub(super) config: Config,
     /// The settings with which the member serves. `None` while the test suite has not started it, or has stopped it.
     pub(super) serving: Mutex<Option<Config>>,
+    /// The settings with which the member served until the test suite stopped it.
+    pub(super) served: Mutex<Option<Config>>,
     pub(super) reporter: Arc<Reporter>,
     pub(super) disk: Mutex<Arc<MemoryDisk>>,
     network: PeerNetwork,
     /// This socket never listens. It keeps the kernel from giving the port away while the member is down.
     _port: Option<TcpSocket>,
     process: Mutex<Option<Arc<Process>>>,
+    starting: tokio::sync::Mutex<()>,
 }
 
 impl Member {
@@ -41,11 +44,13 @@ impl Member {
         Self {
             config,
             serving: Mutex::default(),
+            served: Mutex::default(),
             reporter: Arc::new(Reporter::new(number, injector.clone())),
             disk: Mutex::default(),
             network: network.of(number),
             _port: None,
             process: Mutex::default(),
+            starting: tokio::sync::Mutex::default(),
         }
     }
 
@@ -67,6 +72,14 @@ impl Member {
         self.config.initial_cluster_state == ClusterState::New
     }
 
+    pub(super) fn has_yet_to_join(&self) -> bool {
+        !self.is_founder() && lock(&self.reporter.roles).is_empty()
+    }
+
+    pub(super) fn is_in_cluster(&self) -> bool {
+        !self.has_yet_to_join() && !self.reporter.removed.is_stopped()
+    }
+
     pub(super) fn process(&self) -> Option<Arc<Process>> {
         lock(&self.process).clone().filter(|process| !process.exited.is_stopped())
     }
@@ -78,6 +91,7 @@ impl Member {
 
     /// Like [`Self::start`], but an error is no failure of the run.
     pub(super) async fn try_start(&self) -> Result<bool> {
+        let _turn = self.starting.lock().await;
         let serving = lock(&self.serving).clone().filter(|_| lock(&self.process).is_none());
         let Some(config) = serving else { return Ok(false) };
         let (network, disk) = (Arc::new(self.network.clone()), lock(&self.disk).clone());

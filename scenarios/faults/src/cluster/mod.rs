@@ -174,8 +174,9 @@ impl Cluster {
         self.members().iter().find_map(|member| member.reporter.failure.get().cloned())
     }
 
+    /// The members that have founded or joined the cluster, and were not removed.
     fn numbers(&self) -> impl Iterator<Item = usize> + use<> {
-        1..=self.size()
+        (1..).zip(self.members()).filter(|(_, it)| it.is_in_cluster()).map(|(number, _)| number)
     }
 
     fn member(&self, number: usize) -> Arc<Member> {

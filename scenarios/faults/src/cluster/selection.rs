@@ -58,8 +58,9 @@ impl Cluster {
     }
 
     pub(super) fn links_across(&self, split: &Split, dice: &mut Dice) -> BTreeSet<Link> {
-        let size = self.size();
-        let all = self.numbers().flat_map(|from| self.numbers().map(move |to| (from, to)));
+        let numbers = Vec::from_iter(self.numbers());
+        let (size, place) = (numbers.len(), |it| numbers.partition_point(|other| *other < it));
+        let all = numbers.iter().flat_map(|from| numbers.iter().map(|to| (*from, *to)));
         let mut group = |who, count| {
             let first = *self.select(who, dice).first()?;
             let others = dice.shuffled(self.numbers().filter(|it| *it != first).collect());
@@ -71,7 +72,7 @@ impl Cluster {
             Split::MajorityWith(who) => Vec::from_iter(group(who, size / 2 + 1)),
             Split::Ring => {
                 return all
-                    .filter(|(from, to)| (2..size - 1).contains(&from.abs_diff(*to)))
+                    .filter(|(from, to)| (2..size - 1).contains(&place(*from).abs_diff(place(*to))))
                     .collect();
             }
         };

@@ -43,20 +43,22 @@ impl Cluster {
         number: usize,
         configure: impl FnOnce(&mut Config) -> Result,
     ) -> Result {
-        let (member, _turn) = (self.member(number), self.lifecycle.lock().await);
+        let (member, turn) = (self.member(number), self.lifecycle.lock().await);
         let mut config = member.config.clone();
         configure(&mut config)?;
         if lock(&member.serving).is_some() {
             return Err("another process uses this --data-dir".into());
         }
         *lock(&member.serving) = Some(config);
+        // A join may have to wait for the restart that ends a fault.
+        let _turn = (!member.has_yet_to_join()).then_some(turn);
         member.try_start().await.inspect_err(|_| *lock(&member.serving) = None).map(drop)
     }
 
     /// Kills a member. Returns whether it was the last one.
     pub(crate) async fn switch_off(&self, number: usize) -> bool {
         let (member, _turn) = (self.member(number), self.lifecycle.lock().await);
-        *lock(&member.serving) = None;
+        *lock(&member.served) = lock(&member.serving).take();
         member.kill().await;
         self.is_switched_off()
     }
@@ -68,10 +70,12 @@ impl Cluster {
 
     /// Starts the members that the suite has stopped, and returns a URL at which one of them serves the latest data.
     pub(crate) async fn reopen(&self) -> Result<String> {
-        for number in self.numbers().filter(|it| !self.has_yet_to_join(*it)) {
-            // The suite may have given its ports to other servers. A member that runs or was removed refuses to start.
+        for number in self.numbers() {
+            let Some(served) = lock(&self.member(number).served).take() else { continue };
+            // The suite may have given its ports to other servers. A member that runs refuses to start.
             let elsewhere = |config: &mut Config| {
-                config.listen_client_urls = vec!["http://127.0.0.1:0".to_owned()];
+                let listen_client_urls = vec!["http://127.0.0.1:0".to_owned()];
+                *config = Config { listen_client_urls, ..served };
                 Ok(())
             };
             _ = self.switch_on(number, elsewhere).await;
@@ -93,8 +97,7 @@ impl Cluster {
     }
 
     pub(crate) fn has_yet_to_join(&self, number: usize) -> bool {
-        let member = self.member(number);
-        !member.is_founder() && lock(&member.reporter.roles).is_empty()
+        self.member(number).has_yet_to_join()
     }
 
     /// Whether a member that is switched on has this URL.
@@ -108,6 +111,6 @@ impl Cluster {
     }
 
     pub(crate) fn lacks_member(&self) -> bool {
-        self.members().iter().any(|member| lock(&member.serving).is_none())
+        self.numbers().any(|number| lock(&self.member(number).serving).is_none())
     }
 }

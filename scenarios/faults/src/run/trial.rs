@@ -122,9 +122,13 @@ impl Runner {
         trial.journal = shown(&judges).injector().monitor(|it| it.journal.clone());
         trial.roles = shown(&judges).targets.cluster.roles();
         trial.output = program.stop().await;
-        if let Some(broken) = self.check_invariant(&testbed, &judges).await? {
-            trial.findings.insert(trial.client_findings, broken);
-            trial.client_findings += 1;
+        match self.check_invariant(&testbed, &judges).await {
+            Ok(Some(broken)) => {
+                trial.findings.insert(trial.client_findings, broken);
+                trial.client_findings += 1;
+            }
+            Err(error) if trial.findings.is_empty() => return Err(error),
+            Ok(None) | Err(_) => {}
         }
         join_all(judges.iter().map(|judge| judge.targets.cluster.stop())).await;
 

@@ -111,6 +111,17 @@ fn a_member_joins_restarts_and_leaves() {
 }
 
 #[test]
+fn a_member_joins_while_a_fault_keeps_the_cluster_down() {
+    let ([one, two], x, y) = (free_ports(), "http://127.0.0.1:1", "http://127.0.0.1:2");
+    let program = format!(
+        r#"{START} set -e; start x {one} --initial-advertise-peer-urls {x}; put
+        post cluster/member/add '{{"peerURLs":["{y}"],"isLearner":true}}' | grep '200 OK'; put || true
+        start y {two} --initial-cluster-state existing --initial-cluster x={x},y={y}"#
+    );
+    Folder::with_script("after second put kill 1 for 500ms").run(ONCE, &program, 0, "1 passed");
+}
+
+#[test]
 fn an_invariant_is_checked_on_each_cluster_of_the_suite() {
     let [port] = free_ports();
     let folder = Folder::with_script("");
