@@ -109,9 +109,9 @@ pub(crate) struct Run {
     /// The time for shrinking the faults of the first failure; 0s turns shrinking off
     #[arg(long, default_value = "2m", value_parser = |it: &str| script::parse(it, |line| line.duration()))]
     pub(crate) shrink: Duration,
-    /// How often the first failure is replayed; a service has the default 8
-    #[arg(long, default_value_t = 3, default_value_if("service", "true", "8"))]
-    pub(crate) replays: u8,
+    /// How often the first failure is replayed [default: the number of jobs, from 3 to 8]
+    #[arg(long)]
+    pub(crate) replays: Option<u8>,
     /// The folder for pages, scripts and junit.xml
     #[arg(long, default_value = "detcd-faults-report", value_name = "FOLDER")]
     pub(crate) report_dir: PathBuf,

@@ -71,7 +71,8 @@ impl Cluster {
     /// Starts the members that the suite has stopped, and returns a URL at which one of them serves the latest data.
     pub(crate) async fn reopen(&self) -> Result<String> {
         for number in self.numbers() {
-            let Some(served) = lock(&self.member(number).served).take() else { continue };
+            let member = self.member(number);
+            let served = lock(&member.served).take().unwrap_or_else(|| member.config.clone());
             // The suite may have given its ports to other servers. A member that runs refuses to start.
             let elsewhere = |config: &mut Config| {
                 let listen_client_urls = vec!["http://127.0.0.1:0".to_owned()];
@@ -111,6 +112,7 @@ impl Cluster {
     }
 
     pub(crate) fn lacks_member(&self) -> bool {
-        self.numbers().any(|number| lock(&self.member(number).serving).is_none())
+        let is_off = |it: &Member| lock(&it.serving).is_none() && !it.reporter.removed.is_stopped();
+        self.members().iter().any(|member| is_off(member))
     }
 }

@@ -135,6 +135,11 @@ impl Runner {
         self.jobs.get()
     }
 
+    /// More replays choose a more reliable script, and take no longer if they run side by side.
+    fn replays(&self) -> u8 {
+        self.options.replays.unwrap_or(self.jobs().clamp(3, 8) as u8)
+    }
+
     async fn try_seed(&self, seed: u64) -> Result<Trial> {
         let Setup { script, members, duration, .. } = &self.setup;
         let steps = match (&self.options.common.script, self.kubernetes.get()) {
@@ -256,8 +261,7 @@ impl Runner {
         }
         say!("replay: {}", run.replay);
         if let Some(count) = count {
-            let sentence =
-                format!("{count} of {} replays reproduced the failure", self.options.replays);
+            let sentence = format!("{count} of {} replays reproduced the failure", self.replays());
             say!("{sentence}");
             run.findings[0].details.push(sentence + ".");
         }

@@ -43,7 +43,7 @@ impl Runner {
         let (mut best, mut tried) = ((trial.planned_steps(), None), Vec::new());
         let small = [trial.tied_steps.clone(), self.in_rounds(trial), trial.planned_steps()];
         for steps in small.into_iter().chain([failed.tied_steps.clone(), failed.planned_steps()]) {
-            if best.1.unwrap_or(0) == self.options.replays {
+            if best.1.unwrap_or(0) == self.replays() {
                 break;
             } else if !tried.contains(&texts(&steps)) {
                 tried.push(texts(&steps));
@@ -70,7 +70,7 @@ impl Runner {
 
     async fn replay(&self, steps: &[Step], failed: &Trial) -> Result<u8> {
         let replays =
-            stream::iter(0..self.options.replays).map(|_| self.trial(failed.seed, steps.to_vec()));
+            stream::iter(0..self.replays()).map(|_| self.trial(failed.seed, steps.to_vec()));
         let count = |count, it: Trial| async move { Ok(count + u8::from(it.fails_like(failed))) };
         replays.buffer_unordered(self.jobs()).try_fold(0, count).await
     }

@@ -127,8 +127,11 @@ impl Runner {
                 trial.findings.insert(trial.client_findings, broken);
                 trial.client_findings += 1;
             }
-            Err(error) if trial.findings.is_empty() => return Err(error),
-            Ok(None) | Err(_) => {}
+            Ok(None) => {}
+            Err(error) => match trial.findings.first_mut() {
+                Some(finding) => finding.details.push(format!("--check did not run: {error}.")),
+                None => return Err(error),
+            },
         }
         join_all(judges.iter().map(|judge| judge.targets.cluster.stop())).await;
 

@@ -81,17 +81,22 @@ impl<'a> Servers<'a> {
         }
         let now = cluster.injector().monitor(|it| it.journal.now());
         if cluster.switch_off(number).await {
-            self.clusters.borrow_mut()[index].stopped = Some(now);
-            // The suite has ended its server, so the clients need not recover.
-            cluster.injector().monitor(|it| it.exited(PROGRAM));
-            cluster.injector().end_faults();
+            self.note_end(index, now);
         }
         Ok(())
     }
 
+    /// The suite has ended a cluster's last server, so the clients need not recover.
+    fn note_end(&self, index: usize, now: Duration) {
+        let founded = &mut self.clusters.borrow_mut()[index];
+        founded.stopped = Some(now);
+        founded.cluster.injector().monitor(|it| it.exited(PROGRAM));
+        founded.cluster.injector().end_faults();
+    }
+
     async fn start(&self, request: &str, on_cluster: OnCluster<'_>) -> Result<(usize, usize)> {
         let flags: Flags = serde_json::from_str(request)?;
-        let (marker, _turn) = (flags.data_dir().join(MARKER), self.turn.lock().await);
+        let (marker, turn) = (flags.data_dir().join(MARKER), self.turn.lock().await);
         let (index, number) = match self.marked(&marker) {
             Some(known) => known,
             None => self.place(&flags, on_cluster).await?,
@@ -101,7 +106,13 @@ impl<'a> Servers<'a> {
             fs::write(&marker, format!("{index} {number} {}", self.folder.display()))
         });
         marking.map_err(|error| format!("cannot write {}: {error}", marker.display()))?;
+        // A join may have to wait until the suite starts another server.
+        let joins = cluster.has_yet_to_join(number);
+        let _turn = (!joins).then_some(turn);
         if let Err(error) = cluster.switch_on(number, |config| flags.apply(config)).await {
+            if joins && cluster.is_switched_off() {
+                self.note_end(index, cluster.injector().monitor(|it| it.journal.now()));
+            }
             if cluster.has_yet_to_join(number) {
                 // The next attempt may have a corrected `--initial-cluster`.
                 _ = fs::remove_file(&marker);

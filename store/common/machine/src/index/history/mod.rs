@@ -48,8 +48,8 @@ pub(crate) struct Seen {
     pub(crate) revision: Revision,
     pub(crate) create_revision: i64,
     pub(crate) version: i64,
-    /// The attached lease, which the index knows for the newest revision of a live key, and for keys without leases and
-    /// deletions. If `None`, the lease must be read from the row.
+    /// The attached lease, which the index knows for the newest revision of a live key, and if no stored revision has a
+    /// lease or is a deletion. If `None`, the lease must be read from the row.
     pub(crate) lease: Option<i64>,
 }
 
