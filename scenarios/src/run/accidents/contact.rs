@@ -13,8 +13,10 @@ pub(super) struct Contact {
     running: BTreeMap<usize, (u64, Duration)>,
     /// Since when each link has passed messages at full speed in both directions. The lower number comes first.
     links: BTreeMap<(usize, usize), Duration>,
-    /// For each running member: since when no path has led from it or its neighbours to a quorum of running members.
+    /// For each running member: since when no path has led from it to a quorum, or to a further running member.
     outnumbered: BTreeMap<usize, Duration>,
+    /// For each member, the running members to which a path leads.
+    groups: BTreeMap<usize, BTreeSet<usize>>,
     /// The last time at which a disk, a clock or a link was degraded.
     degraded_at: Duration,
 }
@@ -50,14 +52,16 @@ impl Contact {
             }
         }
         for member in &all {
-            let is_outnumbered = 2 * reachable(*member, &paths).len() <= all.len();
-            let holds = is_outnumbered && self.running.contains_key(member);
+            let mut group = reachable(*member, &paths);
+            let holds = 2 * group.len() <= all.len() && self.running.contains_key(member);
+            group.retain(|other| self.running.contains_key(other));
+            // A further member may be a leader without a quorum. It still sends the entries that this member lacks.
+            let earlier = self.groups.entry(*member).or_default();
+            if !group.is_subset(earlier) {
+                self.outnumbered.remove(member);
+            }
+            *earlier = group;
             note(&mut self.outnumbered, *member, holds, now);
-        }
-        // A leader that has only just lost its quorum may reach a member that has had none for long.
-        for (one, other) in paths {
-            let theirs = self.outnumbered.get(&other).copied().unwrap_or_default();
-            self.outnumbered.entry(one).and_modify(|since| *since = theirs.max(*since));
         }
     }
 
