@@ -107,7 +107,6 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("far-apart-tuned-flags"),
     script!("slow-fsyncs"),
     script!("purges-on-slow-disks"),
-    script!("logins-overload-the-log"),
     script!("lost-rows"),
     script!("one-slow-member"),
     script!("thin-links"),
