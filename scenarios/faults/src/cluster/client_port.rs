@@ -51,7 +51,7 @@ impl ClientPort {
         }
     }
 
-    /// A request does not name its connection, so each process of the client gets a server of its own.
+    /// Each client process gets its own server, because a handler cannot tell which connection sent a request.
     async fn accept(self, listener: Box<dyn Listener>) {
         let (address, tasks) = (listener.local_address(), Tasks::<TokioRuntime>::default());
         let (mut owners, mut backlogs) = (Owners::default(), BTreeMap::new());

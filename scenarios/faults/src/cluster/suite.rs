@@ -12,7 +12,7 @@ use super::process::Process;
 use super::{Cluster, READY_ATTEMPTS};
 use crate::{Result, lock};
 
-/// Includes the members that were removed, and the failed attempts to join.
+/// Maximum number of servers in a cluster. Removed members and failed joins count too.
 const NUMBERS_MAX: usize = 200;
 
 impl Cluster {

@@ -28,7 +28,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// A round first asks only the voters that confirmed the last one, which saves half of the messages. It asks the others
 /// after this time.
 const HEAD_START: Duration = Duration::from_millis(2);
-/// One in this many rounds asks all voters at once, so that the fastest voters get the head start.
+/// One in this many rounds asks all voters at once. Otherwise a slow voter could be asked first for ever.
 const ROUNDS_PER_RACE: u64 = 64;
 
 /// Asks the voters, in consecutive rounds, whether they still follow this leader.

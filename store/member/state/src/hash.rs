@@ -28,7 +28,7 @@ pub struct HashAnswer {
 /// The result of one pass over the rows; see [`State::hash_span`].
 type Pass = OnceCell<Option<u32>>;
 
-/// The passes that calls are waiting for, each with its epoch and span.
+/// The hashes that are being computed, so that a call for the same epoch and span can wait for the result.
 #[derive(Default)]
 pub(super) struct Passes(Mutex<Vec<(u64, HashSpan, Weak<Pass>)>>);
 
