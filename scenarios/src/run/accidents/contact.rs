@@ -51,8 +51,12 @@ impl Contact {
                 paths.extend([(one, other), (other, one)]);
             }
         }
-        for member in &all {
-            let mut group = reachable(*member, &paths);
+        self.regroup(&all, &paths, now);
+    }
+
+    fn regroup(&mut self, all: &[usize], paths: &BTreeSet<(usize, usize)>, now: Duration) {
+        for member in all {
+            let mut group = reachable(*member, paths);
             let holds = 2 * group.len() <= all.len() && self.running.contains_key(member);
             group.retain(|other| self.running.contains_key(other));
             // A further member may be a leader without a quorum. It still sends the entries that this member lacks.
@@ -112,4 +116,24 @@ fn reachable(member: usize, paths: &BTreeSet<(usize, usize)>) -> BTreeSet<usize>
         reached.insert(*next);
     }
     reached
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_time_without_a_quorum_restarts_only_when_a_member_gains_a_neighbour() {
+        let all = [1, 2, 3, 4, 5];
+        let running = all.map(|member| (member, (1, Duration::ZERO))).into();
+        let mut contact = Contact { running, ..Contact::default() };
+        let mut since = |second, neighbours: &[usize]| {
+            let paths = neighbours.iter().flat_map(|it| [(1, *it), (*it, 1)]).collect();
+            contact.regroup(&all, &paths, Duration::from_secs(second));
+            contact.outnumbered_since(1).map(|since| since.as_secs())
+        };
+        assert_eq!([since(1, &[]), since(2, &[])], [Some(1); 2]);
+        assert_eq!([since(3, &[2]), since(4, &[2]), since(5, &[])], [Some(3); 3]);
+        assert_eq!([since(6, &[2, 3]), since(7, &[2])], [None, Some(7)]);
+    }
 }
