@@ -115,6 +115,13 @@ impl<R: Runtime> LeaderOps<R> {
         self.log_store.as_ref().is_some_and(LogStore::has_known_leader)
     }
 
+    /// Waits while this member's log has entries to write and its disk completes nothing. Works on any member.
+    pub async fn log_progress(&self) {
+        if let Some(log_store) = &self.log_store {
+            log_store.progress().await;
+        }
+    }
+
     /// Replicates a proposal, and waits until this member has applied it. Works only on the leader.
     ///
     /// After [`LeaderError::NotLeader`] and [`LeaderError::TooManyRequests`], the proposal was not appended anywhere.

@@ -91,6 +91,10 @@ impl<R: Runtime> LogStore<R> {
         self.shared().vote.is_some_and(|stored| stored.has_known_leader)
     }
 
+    pub(super) async fn progress(&self) {
+        self.log.progress().await;
+    }
+
     /// The current vote in the observer's format. At startup, this is the recovered vote.
     pub fn found_vote(&self) -> Option<Vote> {
         let vote = codec::vote_to_peer(&self.vote()?);

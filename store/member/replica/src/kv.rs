@@ -74,6 +74,15 @@ impl<R: Runtime> Replica<R> {
         self.inner.reads.barrier()
     }
 
+    /// Like [`read_barrier`](Self::read_barrier), but also fails if the log's disk hangs, which a read may not notice.
+    pub async fn check_health(&self) -> Result<(), Unavailable> {
+        let checking = async {
+            self.leader_ops().log_progress().await;
+            self.read_barrier().await
+        };
+        self.inner.leadership.bounded(checking).await
+    }
+
     /// Reads the local state. The read is linearizable only after a [`read_barrier`](Self::read_barrier).
     pub async fn range(&self, by: &Requester, range: Range) -> Result<RangeAnswer, RangeError> {
         Ok(self.range_for(by, &range, &Account::default(), Delivery::Whole).await?.answer)

@@ -105,7 +105,7 @@ pub(super) async fn read<R: Runtime>(
     serializable: bool,
 ) -> Result<(), detcd_api::Error> {
     if !serializable {
-        replica.read_barrier().await.map_err(error_mapping::unavailable)?;
+        replica.check_health().await.map_err(error_mapping::unavailable)?;
     }
     let range = Range { key: "a".into(), limit: 1, ..Default::default() };
     replica.range(&Requester::Member, range).await.map(|_| ()).map_err(error_mapping::range)

@@ -157,6 +157,18 @@ impl<R: Runtime> Log<R> {
         }
     }
 
+    /// If entries wait for the disk, waits until it has completed one more batch, or the log is closed.
+    pub async fn progress(&self) {
+        let drained = self.handle.shared.drained.notified();
+        let is_waiting = {
+            let state = self.handle.shared.state();
+            state.ended.is_none() && state.durable() < state.log_ids.last().map(|last| last.index)
+        };
+        if is_waiting {
+            drained.await;
+        }
+    }
+
     /// Stores the vote durably.
     pub async fn save_vote(&self, vote: Bytes) -> Result<(), Error> {
         self.submit(|_| vote_op(vote)).await

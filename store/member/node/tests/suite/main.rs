@@ -10,6 +10,7 @@ mod elections;
 mod files;
 mod forced_clusters;
 mod founding;
+mod health;
 mod leaderless;
 mod leases;
 mod log_store;

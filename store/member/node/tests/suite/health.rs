@@ -1,0 +1,33 @@
+//! What the health checks report.
+
+use detcd_api::etcdserverpb::PutRequest;
+use tonic::body::Body;
+use tonic::codegen::{Service, http};
+
+use crate::operator::*;
+
+/// The results of `/health`, `/readyz` and `/livez`.
+async fn checks(op: &Operator, member: usize) -> [bool; 3] {
+    let passes = async |path| {
+        let patience = std::time::Duration::from_secs(1);
+        let mut channel = op.client.connect(member, patience).await.unwrap();
+        let request = http::Request::get(format!("http://member/{path}")).body(Body::empty());
+        channel.call(request.unwrap()).await.unwrap().status().is_success()
+    };
+    [passes("health").await, passes("readyz").await, passes("livez").await]
+}
+
+#[test]
+fn a_member_is_not_ready_while_its_log_hangs() {
+    const HANG_MS: u64 = 30_000;
+    for members in [1, 3] {
+        operate(1, settings(members, |_| {}), async move |op| {
+            let api = op.ready().await;
+            op.stall_log(members, HANG_MS, 1_000);
+            timeout(500, api.kv().put(PutRequest::new("key", ""))).await;
+            assert_eq!(checks(op, members).await, [false, false, true], "{members} members");
+            wait(HANG_MS).await;
+            assert_eq!(checks(op, members).await, [true; 3], "{members} members");
+        });
+    }
+}
