@@ -110,7 +110,7 @@ impl<W: World, L: Log> Caller<W, L> {
         }
         let mut calls = Vec::new();
         for _ in 0..*dice.pick(&[1, 1, 1, 1, 1, 1, 2, 2, 3, 8]) {
-            let (method, request, user) = self.draw(weights, &mut dice);
+            let (method, request, user) = self.chooser().draw(weights, &mut dice);
             let credential = self.credential(&route, user, &mut dice).await;
             let patience = match dice.weighted(&[4, 76, 20]) {
                 0 => dice.millis(0..=6),

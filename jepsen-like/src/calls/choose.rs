@@ -12,7 +12,7 @@ use prost_reflect::{DynamicMessage, MethodDescriptor};
 use super::caller::{Caller, ROOT};
 use super::generate::{Focus, Generator, draw_grant, usable_grants};
 use super::methods::{self, METHODS};
-use super::{Log, Prediction};
+use super::{Calls, Limits, Log, Prediction};
 use crate::dice::Dice;
 use crate::model::{Command, Requester, Store};
 use crate::workload::World;
@@ -32,7 +32,19 @@ struct Intent {
     user: Option<String>,
 }
 
+/// Draws requests that suit the state after `log`.
+pub(super) struct Chooser<'a, L> {
+    pub(super) log: &'a L,
+    pub(super) calls: &'a Calls,
+    /// `None` if the store has no other clients.
+    pub(super) limits: Option<Limits>,
+}
+
 impl<W: World, L: Log> Caller<W, L> {
+    pub(super) fn chooser(&self) -> Chooser<'_, L> {
+        Chooser { log: &self.log, calls: &self.calls, limits: Some(self.limits) }
+    }
+
     /// Each run has its own favourite services and methods, and omits some others.
     pub(super) fn weights(&self) -> Vec<u64> {
         let mut dice = self.machine.dice("weights of methods");
@@ -51,7 +63,9 @@ impl<W: World, L: Log> Caller<W, L> {
         };
         METHODS.iter().map(weight).collect()
     }
+}
 
+impl<L: Log> Chooser<'_, L> {
     pub(super) fn draw(&self, weights: &[u64], dice: &mut Dice) -> Draft {
         if dice.percent(20) {
             // The repetition of an older call often reverses a later one.
@@ -105,7 +119,7 @@ impl<W: World, L: Log> Caller<W, L> {
     }
 
     fn admit(&self, intent: Intent, mut request: DynamicMessage) -> Option<Draft> {
-        let is_admitted = self.limits.admit(intent.method, &mut request);
+        let is_admitted = self.limits.is_none_or(|it| it.admit(intent.method, &mut request));
         is_admitted.then(|| (intent.method, request.encode_to_vec().into(), intent.user))
     }
 
@@ -157,7 +171,7 @@ fn draw_user(method: &MethodDescriptor, focus: &Focus, dice: &mut Dice) -> Optio
 }
 
 /// An alarm, or a lack of permissions, makes the store refuse most calls. Returns the methods that end this.
-fn remedy(store: &Store) -> Option<&'static [&'static str]> {
+pub(super) fn remedy(store: &Store) -> Option<&'static [&'static str]> {
     if !store.tables.alarms.is_empty() {
         return Some(&["Alarm"]);
     }

@@ -78,7 +78,7 @@ impl<W: World, L: Log> Caller<W, L> {
             let service = *dice.pick(services);
             let of_service = |it: &&MethodDescriptor| it.parent_service().name() == service;
             let method = *dice.pick(&Vec::from_iter(METHODS.iter().filter(of_service)));
-            self.draw_about(method, &focus, dice)
+            self.chooser().draw_about(method, &focus, dice)
         };
         let changes = |it: &Draft| self.log.predict(&[command(it)]) == Ok(true);
         let write =

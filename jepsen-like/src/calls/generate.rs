@@ -112,11 +112,7 @@ impl<'a> Generator<'a> {
     /// Sets or clears one field at any depth, and returns its name.
     pub(super) fn vary(&mut self, message: &mut DynamicMessage) -> String {
         let fields = Vec::from_iter(message.descriptor().fields());
-        let inner = message.fields_mut().flat_map(|(_, value)| match value {
-            Value::List(values) => values.as_mut_slice(),
-            value => std::slice::from_mut(value),
-        });
-        let mut inner = Vec::from_iter(inner.filter_map(Value::as_message_mut));
+        let mut inner = inner_messages(message);
         if !inner.is_empty() && self.dice.percent(90) {
             let place = self.dice.index(inner.len());
             return self.vary(inner[place]);
@@ -357,6 +353,14 @@ impl<'a> Generator<'a> {
         let known = known.filter(|_| self.dice.percent(if is_new { 25 } else { 85 }));
         known.unwrap_or_else(|| self.dice.pick::<&str>(choices)).to_owned()
     }
+}
+
+pub(super) fn inner_messages(message: &mut DynamicMessage) -> Vec<&mut DynamicMessage> {
+    let values = message.fields_mut().flat_map(|(_, value)| match value {
+        Value::List(values) => values.as_mut_slice(),
+        value => std::slice::from_mut(value),
+    });
+    values.filter_map(Value::as_message_mut).collect()
 }
 
 /// Makes a comparison test the field for which it has an operand.

@@ -9,7 +9,6 @@ use detcd_api::mvccpb::{Event, KeyValue};
 use prost::Message;
 
 use super::*;
-use crate::model::Requester;
 
 const SECOND: Micros = 1_000_000;
 
@@ -27,8 +26,7 @@ impl Cluster {
 
     /// One entry is committed per second.
     fn commit(&mut self, method: &'static str, request: &impl Message) -> u64 {
-        let command =
-            Command { method, request: request.encode_to_vec().into(), by: Requester::Cluster };
+        let command = Command::of_cluster(method, request);
         let mut store = self.0.store().clone();
         store.apply(&command);
         let (index, revision) = (self.0.entries().len() as u64 + 1, store.keys.revision());

@@ -64,13 +64,7 @@ impl Timeline {
 
     /// What the last of these commands would do after the others.
     pub fn predict(&mut self, commands: &[Command]) -> Prediction {
-        let (last, earlier) = commands.split_last().expect("there is a command");
-        let (savepoint, tables) = (self.store.keys.mark(), self.store.tables.clone());
-        earlier.iter().for_each(|command| self.store.apply(command));
-        let (answer, effect) = self.store.predict(last);
-        self.store.keys.undo_to(savepoint);
-        self.store.tables = tables;
-        answer.map(|_| effect.is_some()).map_err(|reasons| reasons[0])
+        self.store.predict_last(commands)
     }
 
     /// The states that were current at some time in this period.

@@ -76,7 +76,12 @@ impl<W: World, L: Log> Caller<W, L> {
         let messages = vec![(opened, WatchMessage::Sent(decode(&first)))];
         requests.send(first).ok()?;
         let token = credential.token().map(|token| token.text.as_str());
-        let opening = wire::open(route.channel, method, token, UnboundedReceiverStream::new(queue));
+        let opening = wire::open(
+            route.channel,
+            method,
+            wire::metadata(token),
+            UnboundedReceiverStream::new(queue),
+        );
         let responses = self.machine.timeout(self.patience(), opening).await.ok()?.ok()?;
         let record = WatchStream { credential, member, opened, messages };
         Some(OpenWatch { requests, responses, record })
@@ -102,7 +107,7 @@ impl<W: World, L: Log> Caller<W, L> {
     fn draw_watch_request(&self, stream: Option<&WatchStream>, dice: &mut Dice) -> Draft {
         let (method, user) = (methods::named("Watch"), stream.and_then(|it| it.credential.user()));
         loop {
-            let Some(draft) = self.draw_for(method, user, dice) else { continue };
+            let Some(draft) = self.chooser().draw_for(method, user, dice) else { continue };
             match decode::<WatchRequest>(&draft.1).request_union {
                 Some(RequestUnion::CreateRequest(create)) if create.watch_id == WHOLE_STREAM => {}
                 Some(RequestUnion::CreateRequest(_)) => return draft,

@@ -121,7 +121,7 @@ pub fn header(header: Option<&rpc::ResponseHeader>) -> Header {
     })
 }
 
-fn key_value(kv: mvccpb::KeyValue) -> KeyValue {
+pub fn key_value(kv: mvccpb::KeyValue) -> KeyValue {
     KeyValue {
         key: Blob::from(kv.key.as_ref()),
         value: Blob::from(kv.value.as_ref()),

@@ -71,7 +71,7 @@ impl Default for Accounts {
 }
 
 impl Accounts {
-    pub(crate) fn password(&self, user: &str) -> Option<&str> {
+    pub fn password(&self, user: &str) -> Option<&str> {
         match &self.users.get(user)?.password {
             Password::Known(password) => Some(password),
             Password::Unknown | Password::Disabled => None,
@@ -79,7 +79,7 @@ impl Accounts {
     }
 
     /// Whether a simple token that `user` got at this auth revision is still valid.
-    pub(crate) fn accepts_token(&self, user: &str, auth_revision: u64) -> bool {
+    pub fn accepts_token(&self, user: &str, auth_revision: u64) -> bool {
         self.users.get(user).is_some_and(|user| user.tokens_valid_since <= auth_revision)
     }
 
@@ -119,13 +119,7 @@ impl Accounts {
     }
 
     /// `access` is `Read` or `Write`.
-    pub(crate) fn needs(
-        &self,
-        by: &Requester,
-        access: Type,
-        key: &Blob,
-        end: &Blob,
-    ) -> Option<Error> {
+    pub fn needs(&self, by: &Requester, access: Type, key: &Blob, end: &Blob) -> Option<Error> {
         let (true, Requester::User { name, auth_revision }) = (self.is_enabled, by) else {
             return self.needs_user(by);
         };

@@ -81,7 +81,15 @@ pub struct Command {
 }
 
 impl Command {
-    fn request<T: Message + Default>(&self) -> T {
+    /// A request that needs no permission.
+    pub fn of_cluster(method: &'static str, request: &impl Message) -> Self {
+        Self { method, request: request.encode_to_vec().into(), by: Requester::Cluster }
+    }
+
+    /// # Panics
+    ///
+    /// If `T` is not the request of the method.
+    pub fn request<T: Message + Default>(&self) -> T {
         T::decode(self.request.clone()).expect("the request fits its method")
     }
 }
@@ -115,6 +123,37 @@ impl Store {
     /// Executes a command. A refused one changes nothing.
     pub fn apply(&mut self, command: &Command) {
         drop(self.execute(command));
+    }
+
+    /// Executes a command, and compares a store's encoded response or its error with the right answer.
+    ///
+    /// # Errors
+    ///
+    /// Describes the difference.
+    pub fn judge(&mut self, command: &Command, given: Result<&[u8], Error>) -> Result<(), String> {
+        match (self.execute(command), given) {
+            (Ok(compare), Ok(response)) => compare(response),
+            (Err(reasons), Err(error)) if reasons.contains(&error) => Ok(()),
+            (right, given) => {
+                reply::same("the refusal", &right.err(), &given.err().map(|error| vec![error]))
+            }
+        }
+    }
+
+    /// The errors with which a store may refuse the command now.
+    pub fn refusals(&mut self, command: &Command) -> Vec<Error> {
+        self.predict(command).0.err().unwrap_or_default()
+    }
+
+    /// Whether the last command would change the state after the others, or why it would be refused.
+    pub(crate) fn predict_last(&mut self, commands: &[Command]) -> Result<bool, Error> {
+        let (last, earlier) = commands.split_last().expect("there is a command");
+        let (savepoint, tables) = (self.keys.mark(), self.tables.clone());
+        earlier.iter().for_each(|command| self.apply(command));
+        let (answer, effect) = self.predict(last);
+        self.keys.undo_to(savepoint);
+        self.tables = tables;
+        answer.map(|_| effect.is_some()).map_err(|reasons| reasons[0])
     }
 
     /// Returns the right answer to a command, and its effect if it has one. The state stays as it is.

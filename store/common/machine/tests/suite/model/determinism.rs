@@ -3,8 +3,7 @@
 use detcd_machine::{Applied, Command, Machine};
 use proptest::prelude::*;
 
-use super::naive::Model;
-use super::program::{command, resolve_command};
+use super::World;
 use crate::support::Store;
 
 /// An action of a member between two commands.
@@ -82,16 +81,13 @@ proptest! {
 
     #[test]
     fn members_with_the_same_log_agree(
-        commands in prop::collection::vec(command(), 1..60),
+        seed in any::<u64>().no_shrink(),
+        actions in 1..120,
         incidents in prop::collection::vec(incident(), 150),
     ) {
-        let mut model = Model::new();
-        let mut log = Vec::new();
-        for command in commands {
-            let command = resolve_command(&command, &model);
-            let _ = model.apply(&command);
-            log.push(command);
-        }
+        let mut world = World::new(seed);
+        (0..actions).for_each(|_| world.act());
+        let log = world.log;
 
         let mut calm = Member::new();
         let agreed: Vec<_> = log.iter().map(|_| calm.apply(&log)).collect();

@@ -1,31 +1,66 @@
-//! Runs random sequences of operations on the state machine and on a simple model, and compares the results.
+//! Runs the calls of the simulator's generator on the state machine, and lets the simulator's model judge the results.
 
+mod calls;
 mod determinism;
-mod naive;
-mod program;
 
+use std::collections::BTreeMap;
+
+use detcd_api::Error;
+use detcd_api::etcdserverpb::{CompactionRequest, RangeRequest};
 use detcd_machine::{
-    Applied, Command, Compact, EventKind, Machine, Outcome, Range, RangeOutcome, RangeReader,
-    Rejection, Revision, Row, Txn, TxnOutcome,
+    Applied, Command, Event, EventKind, LeaseCheckpoint, LeaseCommand, LeaseOutcome, Machine,
+    MemberAttributes, Outcome, RangeOutcome, RangeReader, Rejection, Requester, Revision, Row,
+    TxnOp, TxnOutcome,
 };
+use jepsen_like::calls::Offline;
+use jepsen_like::history::{
+    Blob, KeyValue, KvEventKind, RangeResponse, RefusalKind, Request, Response,
+};
+use jepsen_like::model::{self, Command as Call, difference};
+use jepsen_like::workload::{convert, requests};
 use proptest::prelude::*;
+use prost::Message;
 
-use self::naive::{Model, Seen};
-use self::program::{Action, action, resolve_command, resolve_range, resolve_txn};
 use crate::support::Store;
 
+const WRITES: [&str; 10] = [
+    "Put",
+    "Put",
+    "Txn",
+    "Txn",
+    "Txn",
+    "Txn",
+    "DeleteRange",
+    "Compact",
+    "LeaseGrant",
+    "LeaseRevoke",
+];
+/// The errors of a member's validation, on which the machine relies.
+const INVALID: [Error; 6] = [
+    Error::EmptyKey,
+    Error::ValueProvided,
+    Error::LeaseProvided,
+    Error::TooManyOps,
+    Error::InvalidSortOption,
+    Error::LeaseTTLTooLarge,
+];
+
 /// A machine, its model, and the open readers.
-struct World {
-    machine: Machine,
+pub(crate) struct World {
+    pub(crate) machine: Machine,
+    pub(crate) generator: Offline,
     store: Store,
-    model: Model,
+    log: Vec<Command>,
     readers: Vec<Open>,
+    /// The model has no attributes of members, and no checkpoints of leases.
+    members: BTreeMap<u64, MemberAttributes>,
+    remaining_ttls: BTreeMap<i64, i64>,
 }
 
 /// An open reader and the result that it must return, whatever is applied in the meantime.
 struct Open {
     reader: RangeReader,
-    expected: RangeOutcome,
+    expected: RangeResponse,
     survived_restart: bool,
 }
 
@@ -45,112 +80,189 @@ fn add_lists(txn: &mut TxnOutcome, lists: &mut dyn Iterator<Item = Option<RangeO
 }
 
 impl World {
-    fn new() -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         Self {
             machine: Machine::new(),
+            generator: Offline::new(seed, "machine"),
             store: Store::default(),
-            model: Model::new(),
+            log: Vec::new(),
             readers: Vec::new(),
+            members: BTreeMap::new(),
+            remaining_ttls: BTreeMap::new(),
         }
     }
 
-    fn act(&mut self, action: &Action) {
-        match action {
-            Action::Apply(command) => {
-                let command = resolve_command(command, &self.model);
-                self.apply(&command);
+    fn act(&mut self) {
+        let keys_max = *self.generator.dice.pick(&[1, 2, 3, 4, usize::MAX]);
+        match self.generator.dice.weighted(&[24, 6, 2, 1, 8, 8, 4, 8, 2]) {
+            0 => self.apply_any(&WRITES),
+            1 => self.apply_and_list(keys_max),
+            2 => self.checkpoint(),
+            3 => self.set_member(),
+            4 => self.compact_step(keys_max.min(4)),
+            5 => {
+                let range = self.generator.draw(&["Range"]).request();
+                self.check_read(range, keys_max);
             }
-            Action::ApplyAndList { txn, keys_max } => {
-                self.apply_and_list(&resolve_txn(txn, &self.model), *keys_max);
-            }
-            Action::CompactStep { keys_max } => self.compact_step(*keys_max),
-            Action::Read { range, keys_max } => {
-                let range = resolve_range(range, &self.model);
-                let read = self.store.read(&self.machine, &range, *keys_max);
-                assert_eq!(read, self.model.range(&range), "{range:?}");
-            }
-            Action::Open { range } => {
-                let range = resolve_range(range, &self.model);
-                match (RangeReader::new(&self.machine, &range), self.model.range(&range)) {
-                    (Ok(reader), Ok(expected)) => {
-                        assert_eq!(Ok(reader.revision()), self.model.readable(range.revision));
-                        self.readers.push(Open { reader, expected, survived_restart: false });
-                    }
-                    (opened, expected) => assert_eq!(opened.err(), expected.err(), "{range:?}"),
+            6 => self.open(),
+            7 => self.advance(keys_max),
+            _ => self.restart(),
+        }
+        let model = self.generator.model();
+        assert_eq!(self.machine.revision(), model.keys.revision());
+        assert_eq!(self.machine.compact_revision(), model.keys.compacted());
+        assert_eq!(self.machine.members(), &self.members);
+        self.remaining_ttls.retain(|id, _| model.tables.leases.contains_key(id));
+        let leases = self.machine.leases().iter().map(|(id, lease)| {
+            assert_eq!(lease.remaining_ttl, self.remaining_ttls.get(&id).copied().unwrap_or(0));
+            let keys = Vec::from_iter(lease.keys().map(|key| Blob::from(&key[..])));
+            assert_eq!(keys, model.keys.attached(id), "keys of lease {id}");
+            (id, lease.ttl)
+        });
+        assert_eq!(BTreeMap::from_iter(leases), *model.tables.leases);
+    }
+
+    /// Draws a call that can reach the machine.
+    fn draw(&mut self, methods: &[&'static str]) -> (Call, Command) {
+        loop {
+            let call = Call { by: model::Requester::Cluster, ..self.generator.draw(methods) };
+            let Some(command) = calls::command(&call) else { continue };
+            let mut model = self.generator.model();
+            let reasons = model.refusals(&call);
+            let is_executable = |op: &&TxnOp| match op {
+                TxnOp::Put(put) if reasons.contains(&Error::DuplicateKey) => {
+                    let has_lease = put.lease == 0 || model.tables.leases.contains_key(&put.lease);
+                    has_lease && !put.ignore_value && !put.ignore_lease
                 }
+                _ => true,
+            };
+            let is_complete = match &command {
+                Command::Txn(txn) => {
+                    requests::txn(&call.request()).is_some()
+                        && txn.operations().iter().all(is_executable)
+                }
+                _ => true,
+            };
+            if is_complete && !reasons.iter().any(|it| INVALID.contains(it)) {
+                return (call, command);
             }
-            Action::Advance { reader, keys_max } => self.advance(*reader, *keys_max),
-            Action::Restart => self.restart(),
-        }
-        assert_eq!(self.machine.revision(), self.model.revision());
-        assert_eq!(self.machine.compact_revision(), self.model.compacted);
-        assert_eq!(self.machine.members(), &self.model.members);
-        self.check_leases();
-    }
-
-    fn check_leases(&self) {
-        let known: Vec<_> = self.machine.leases().iter().map(|(id, _)| id).collect();
-        assert_eq!(known, Vec::from_iter(self.model.leases.keys().copied()));
-        for (id, lease) in self.machine.leases().iter() {
-            assert_eq!((lease.ttl, lease.remaining_ttl), self.model.leases[&id], "lease {id}");
-            let keys: Vec<_> = lease.keys().cloned().collect();
-            assert_eq!(keys, self.model.keys_of(id), "keys of lease {id}");
         }
     }
 
-    fn apply(&mut self, command: &Command) {
-        let before = self.model.revision();
+    pub(crate) fn apply_any(&mut self, methods: &[&'static str]) {
+        let (call, _) = self.draw(methods);
+        self.apply(&call);
+    }
+
+    pub(crate) fn apply(&mut self, call: &Call) {
+        let applied = self.execute(calls::command(call).expect("the machine has this command"));
+        self.judge(call, &applied);
+    }
+
+    fn execute(&mut self, command: Command) -> Applied {
         let digest = self.machine.digest();
-        let applied = self.store.apply(&mut self.machine, command);
-        assert_eq!(applied.outcome, self.model.apply(command), "{command:?}");
-        assert_eq!(applied.revision, self.model.revision());
+        let applied = self.store.apply_by(&mut self.machine, &Requester::Member, &command);
         assert_eq!(applied.changes.is_empty(), self.machine.digest() == digest);
-        let expected = if self.model.revision() > before {
-            self.model.events(self.model.revision()).to_vec()
-        } else {
-            Vec::new()
-        };
-        assert_eq!(self.seen(&applied), expected);
-        self.check_previous(&applied);
+        for (sub, event) in (0..).zip(&applied.events) {
+            let revision = Revision { main: event.kv.mod_revision, sub };
+            assert_eq!(self.machine.previous(&event.kv.key, revision), event.prev, "{event:?}");
+        }
+        self.log.push(command);
+        applied
     }
 
-    fn apply_and_list(&mut self, txn: &Txn, keys_max: usize) {
-        let oldest = self.model.compacted.max(1);
-        let applied = self.store.apply(&mut self.machine, &Command::Txn(txn.without_lists()));
-        let expected = self.model.apply(&Command::Txn(txn.clone()));
-        let Ok(Outcome::Txn(mut outcome)) = applied.outcome else {
-            return assert_eq!(applied.outcome, expected, "{txn:?}");
+    /// Executes the call in the model, and compares the answer and the events.
+    fn judge(&self, call: &Call, applied: &Applied) {
+        let mut model = self.generator.model();
+        let (first, answer) = (model.keys.changes().len(), calls::answer(applied));
+        let problem = if model.refusals(call).contains(&Error::DuplicateKey) {
+            judge_repeated_writes(&mut model.keys, call, answer)
+        } else {
+            model.judge(call, answer.as_deref().map_err(|error| *error)).err()
         };
-        self.apply(&Command::Compact(Compact { revision: applied.revision }));
+        assert_eq!(problem, None, "{:?}", calls::command(call));
+        assert_eq!(applied.revision, model.keys.revision());
+        let given = applied.events.iter().map(|Event { kind, kv, prev }| {
+            (*kind == EventKind::Put, calls::key_value(kv), self.value(*prev))
+        });
+        let right = model.keys.changes().iter().enumerate().skip(first).map(|(place, it)| {
+            (it.kind == KvEventKind::Put, it.kv.clone(), model.keys.before(place).cloned())
+        });
+        assert_eq!(Vec::from_iter(given), Vec::from_iter(right));
+    }
+
+    fn value(&self, revision: Option<Revision>) -> Option<KeyValue> {
+        revision.map(|revision| calls::key_value(&self.store.value(revision)))
+    }
+
+    /// Applies a transaction without its lists, compacts the history, and then reads the lists.
+    fn apply_and_list(&mut self, keys_max: usize) {
+        let (call, Command::Txn(txn)) = self.draw(&["Txn"]) else { unreachable!() };
+        let oldest = self.machine.compact_revision().max(1);
+        let mut applied = self.execute(Command::Txn(txn.without_lists()));
+        let Ok(Outcome::Txn(outcome)) = &mut applied.outcome else {
+            return self.judge(&call, &applied);
+        };
+        let revision = applied.revision;
+        let compaction = CompactionRequest { revision, physical: false };
+        let compacted = self.execute(Command::Compact(detcd_convert::compact(&compaction)));
         let pinned = self.readers.iter().map(|open| open.reader.revision()).fold(oldest, i64::min);
         self.store.keep(&self.machine.compact_step(usize::MAX, Some(pinned)));
-        let mut lists = txn.lists(&outcome, applied.revision).into_iter().map(|list| {
+        let mut lists = txn.lists(outcome, revision).into_iter().map(|list| {
             let mut reader = RangeReader::of_list(&self.machine, &list?).expect("it is pinned");
             while !self.store.advance(&self.machine, &mut reader, keys_max).expect("it is pinned") {
             }
             Some(reader.finish())
         });
-        add_lists(&mut outcome, &mut lists);
-        assert_eq!(Ok(Outcome::Txn(outcome)), expected, "{txn:?}");
+        add_lists(outcome, &mut lists);
+        self.judge(&call, &applied);
+        self.judge(&Call::of_cluster("Compact", &compaction), &compacted);
     }
 
-    /// The events with their previous key-values, which are read from the store.
-    fn seen(&self, applied: &Applied) -> Vec<Seen> {
-        let seen = applied.events.iter().map(|event| Seen {
-            kind: event.kind,
-            kv: event.kv.as_ref().clone(),
-            prev: event.prev.map(|prev| self.store.value(prev).as_ref().clone()),
-        });
-        seen.collect()
+    fn checkpoint(&mut self) {
+        let (dice, mut checkpoints) = (&mut self.generator.dice, Vec::new());
+        for _ in 0..dice.below(4) {
+            let (id, remaining_ttl) = (*dice.pick(&[1, 2, -1]), *dice.pick(&[0, 1, 2]));
+            self.remaining_ttls.insert(id, remaining_ttl);
+            checkpoints.push(LeaseCheckpoint { id, remaining_ttl });
+        }
+        let applied = self.execute(Command::Lease(LeaseCommand::Checkpoint(checkpoints)));
+        assert_eq!(applied.outcome, Ok(Outcome::Lease(LeaseOutcome::Checkpointed)));
     }
 
-    /// Checks that `Machine::previous` finds the same previous key-values as the events.
-    fn check_previous(&self, applied: &Applied) {
-        for (sub, event) in (0..).zip(&applied.events) {
-            let revision = Revision { main: event.kv.mod_revision, sub };
-            let is_kept = revision.main > self.model.compacted;
-            let found = self.machine.previous(&event.kv.key, revision);
-            assert_eq!(found, event.prev.filter(|_| is_kept), "{event:?}");
+    fn set_member(&mut self) {
+        let (id, name) = (self.generator.dice.below(3), *self.generator.dice.pick(&["a", "b"]));
+        let client_urls = vec![format!("http://{name}:2379")];
+        let member = MemberAttributes { id, name: name.to_owned(), client_urls };
+        self.members.insert(id, member.clone());
+        assert_eq!(self.execute(Command::SetMember(member)).outcome, Ok(Outcome::SetMember));
+    }
+
+    /// The model's answer, without a header.
+    fn expected(&self, range: &RangeRequest) -> Result<RangeResponse, Rejection> {
+        let keys = &self.generator.model().keys;
+        match keys.range_at(&requests::range(range), keys.revision()) {
+            Ok(response) => Ok(RangeResponse { header: Default::default(), ..response }),
+            Err(RefusalKind::Compacted) => Err(Rejection::Compacted),
+            Err(_) => Err(Rejection::FutureRevision),
+        }
+    }
+
+    fn check_read(&self, range: RangeRequest, keys_max: usize) {
+        let read = self.store.read(&self.machine, &detcd_convert::range(range.clone()), keys_max);
+        assert_eq!(read.map(|it| calls::range_response(&it)), self.expected(&range), "{range:?}");
+    }
+
+    fn open(&mut self) {
+        let range: RangeRequest = self.generator.draw(&["Range"]).request();
+        let opened = RangeReader::new(&self.machine, &detcd_convert::range(range.clone()));
+        match (opened, self.expected(&range)) {
+            (Ok(reader), Ok(expected)) => {
+                let at = if range.revision > 0 { range.revision } else { self.machine.revision() };
+                assert_eq!(reader.revision(), at);
+                self.readers.push(Open { reader, expected, survived_restart: false });
+            }
+            (opened, expected) => assert_eq!(opened.err(), expected.err(), "{range:?}"),
         }
     }
 
@@ -166,36 +278,37 @@ impl World {
         assert_eq!(self.machine.digest(), digest);
     }
 
-    fn advance(&mut self, reader: usize, keys_max: usize) {
+    fn advance(&mut self, keys_max: usize) {
         if self.readers.is_empty() {
             return;
         }
-        let at = reader % self.readers.len();
+        let at = self.generator.dice.index(self.readers.len());
         let open = &mut self.readers[at];
         match self.store.advance(&self.machine, &mut open.reader, keys_max) {
             Ok(false) => {}
             Ok(true) => {
                 let Open { reader, expected, .. } = self.readers.swap_remove(at);
-                assert_eq!(reader.finish(), expected);
+                assert_eq!(calls::range_response(&reader.finish()), expected);
             }
             // A reader can fail only after a restart. The progress of an unfinished compaction is not stored, so the
             // restarted machine must assume that all compacted rows are gone.
             Err(rejection) => {
                 assert_eq!(rejection, Rejection::Compacted);
-                assert!(open.reader.revision() < self.model.compacted);
+                assert!(open.reader.revision() < self.machine.compact_revision());
                 assert!(open.survived_restart, "compaction did not wait for a reader");
                 self.readers.swap_remove(at);
             }
         }
     }
 
-    fn restart(&mut self) {
+    pub(crate) fn restart(&mut self) {
         let restored = self.store.restore();
         assert_eq!(restored.memory_bytes(), self.machine.memory_bytes());
         assert_eq!(restored.digest(), self.machine.digest());
         assert_eq!(restored.key_count(), self.machine.key_count());
         assert_eq!(restored.compaction_pending(), self.machine.compaction_pending());
         assert_eq!(restored.leases(), self.machine.leases());
+        assert_eq!(restored.auth(), self.machine.auth());
         self.machine = restored;
         self.readers.iter_mut().for_each(|open| open.survived_restart = true);
     }
@@ -203,40 +316,30 @@ impl World {
     /// Completes all readers and the compaction, and checks the remaining data.
     fn settle(&mut self) {
         while !self.readers.is_empty() {
-            self.advance(0, 2);
+            self.advance(2);
         }
         while self.machine.compaction_pending() {
             self.compact_step(3);
         }
         self.restart();
-        self.check_everything_readable();
-        self.check_history();
-    }
-
-    fn check_everything_readable(&self) {
-        let all = Range { key: "\0".into(), range_end: "\0".into(), ..Default::default() };
-        for revision in self.model.compacted.max(1)..=self.model.revision() {
-            let range = Range { revision, ..all.clone() };
-            let read = self.store.read(&self.machine, &range, 3);
-            assert_eq!(read, self.model.range(&range), "revision {revision}");
+        for revision in self.machine.compact_revision().max(1)..=self.machine.revision() {
+            self.check_read(RangeRequest { revision, ..RangeRequest::all() }, 3);
         }
+        self.check_history();
     }
 
     /// Checks that the store has a row for every event from the compacted revision on, and that the machine finds the
     /// previous key-values of all later events.
     fn check_history(&self) {
-        let first = self.model.compacted.max(2);
+        let keys = &self.generator.model().keys;
+        let (compacted, first) = (keys.compacted(), keys.compacted().max(2));
         let mut rows =
             self.store.rows().skip_while(|(revision, _)| revision.main < first).peekable();
-        for main in first..=self.model.revision() {
-            let mut last_of_key = std::collections::BTreeMap::new();
-            for (sub, seen) in (0..).zip(self.model.events(main)) {
-                last_of_key.insert(&seen.kv.key, sub);
-            }
-            for (sub, seen) in (0..).zip(self.model.events(main)) {
-                let revision = Revision { main, sub };
-                let is_overwritten = last_of_key[&seen.kv.key] != sub;
-                if main == self.model.compacted && is_overwritten {
+        for main in first..=keys.revision() {
+            for (sub, place) in (0..).zip(keys.position_of(main)..keys.position_of(main + 1)) {
+                let (revision, kv) = (Revision { main, sub }, &keys.changes()[place].kv);
+                let mut later = keys.changes_at(main)[place - keys.position_of(main) + 1..].iter();
+                if main == compacted && later.any(|it| it.kv.key == kv.key) {
                     // A later operation of the same request has replaced this key-value. No client can read it, so
                     // compaction may have removed it.
                     let _ = rows.next_if(|(at, _)| *at == revision);
@@ -245,18 +348,36 @@ impl World {
                 let (at, row) = rows.next().expect("a row for every event");
                 assert_eq!(at, revision);
                 match row {
-                    Row::Value(kv) => assert_eq!(*kv, seen.kv),
+                    Row::Value(given) => assert_eq!(calls::key_value(&given), *kv),
                     Row::Tombstone { key } => {
-                        assert_eq!((EventKind::Delete, &key), (seen.kind, &seen.kv.key));
+                        assert_eq!((&key[..], 0), (kv.key.as_bytes(), kv.version))
                     }
                 }
-                let prev = self.machine.previous(&seen.kv.key, revision);
-                let prev = prev.map(|prev| self.store.value(prev).as_ref().clone());
-                let expected = seen.prev.clone().filter(|_| main > self.model.compacted);
-                assert_eq!(prev, expected, "before {revision:?}");
+                let prev = self.value(self.machine.previous(kv.key.as_bytes(), revision));
+                let expected = keys.before(place).filter(|_| main > compacted);
+                assert_eq!(prev.as_ref(), expected, "before {revision:?}");
             }
         }
         assert_eq!(rows.next(), None);
+    }
+}
+
+/// A member refuses a transaction that writes a key twice, but the machine does not rely on that. The model of keys
+/// can execute it, if all its leases exist and no put keeps a value or a lease.
+fn judge_repeated_writes(
+    keys: &mut model::State,
+    call: &Call,
+    answer: Result<Vec<u8>, Error>,
+) -> Option<String> {
+    let txn = requests::txn(&call.request()).expect("no operation is empty");
+    match (keys.step(&Request::Txn(txn)), answer) {
+        (Ok(right), Ok(given)) => {
+            let given = Message::decode(&given[..]).expect("freshly encoded bytes decode");
+            difference(&right, &Response::Txn(convert::txn_response(given)))
+        }
+        (Err(RefusalKind::Compacted), Err(Error::Compacted))
+        | (Err(RefusalKind::FutureRevision), Err(Error::FutureRev)) => None,
+        (right, given) => Some(format!("should be {right:?}, is {given:?}")),
     }
 }
 
@@ -264,11 +385,9 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
 
     #[test]
-    fn machine_does_what_the_model_does(actions in prop::collection::vec(action(), 1..80)) {
-        let mut world = World::new();
-        for action in &actions {
-            world.act(action);
-        }
+    fn machine_does_what_the_model_does(seed in any::<u64>().no_shrink(), actions in 1..120) {
+        let mut world = World::new(seed);
+        (0..actions).for_each(|_| world.act());
         world.settle();
     }
 }
