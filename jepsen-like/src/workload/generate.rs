@@ -277,7 +277,8 @@ pub(super) fn key(number: usize) -> Blob {
     Blob::from(format!("k{number:04}").as_str())
 }
 
-pub(super) fn everything(serializable: bool, revision: i64) -> Request {
+/// A read of all keys.
+pub fn everything(serializable: bool, revision: i64) -> Request {
     Request::Range(RangeRequest {
         key: Blob::from(vec![0]),
         range_end: Blob::from(vec![0]),

@@ -42,6 +42,7 @@ pub use self::client::{Client, burst};
 pub use self::election_observer::Observer;
 pub use self::endpoints::Endpoints;
 pub use self::final_checks::Missed;
+pub use self::generate::everything;
 pub use self::knowledge::Knowledge;
 pub use self::lease_holder::{Holder, grant_many};
 pub use self::locker::{Locker, Wanted};

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use detcd_node::observer::Observation;
 use futures_util::future::join_all;
+use jepsen_like::workload::everything;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
 use super::{Accidents, POLL};
 use crate::plan::Plan;
 use crate::run::checks::findings::seconds;
-use crate::run::checks::liveness::everything;
 use crate::run::checks::serving_check::serving_put;
 use crate::workload::Session;
 

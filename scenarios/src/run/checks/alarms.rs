@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use jepsen_like::history::{CompactRequest, DeleteRangeRequest, Request};
+use jepsen_like::workload::everything;
 
-use super::liveness::{Liveness, everything};
+use super::liveness::Liveness;
 use crate::workload::{MaintenanceSession, Session};
 
 const PATIENCE: Duration = Duration::from_secs(2);

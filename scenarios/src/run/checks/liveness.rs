@@ -7,7 +7,8 @@ use std::time::Duration;
 use detcd_node::runtime::Disk;
 use detcd_node::wal::TORN_TAIL;
 use jepsen_like::calls::{LASTING_TTL, Log};
-use jepsen_like::history::{Blob, LeaseRequest, LeaseResponse, RangeRequest, Request, Response};
+use jepsen_like::history::{LeaseRequest, LeaseResponse, Request, Response};
+use jepsen_like::workload::everything;
 use openraft_rt::AsyncRuntime;
 use sim::{SimRuntime, World};
 
@@ -350,14 +351,4 @@ impl Liveness {
         self.findings.add_since(self.asked_from, name, message);
         None
     }
-}
-
-pub(crate) fn everything(serializable: bool, revision: i64) -> Request {
-    Request::Range(RangeRequest {
-        key: Blob::from(vec![0]),
-        range_end: Blob::from(vec![0]),
-        serializable,
-        revision,
-        ..RangeRequest::default()
-    })
 }
