@@ -64,18 +64,21 @@ impl Test {
 
     async fn read(&self) {
         while !self.is_over.load(Ordering::SeqCst) {
-            let floor = self.acknowledged.load(Ordering::SeqCst);
+            let acknowledged = self.acknowledged.load(Ordering::SeqCst);
             let read = self.client.kv().range(RangeRequest::all()).await.unwrap().into_inner();
             let revision = read.header.unwrap().revision;
-            assert!(revision >= floor, "a read shows {revision} after the write of {floor}");
+            assert!(
+                revision >= acknowledged,
+                "a read shows {revision} after the write of {acknowledged}"
+            );
             assert_whole(&read.kvs, revision);
             match self
                 .client
                 .kv()
-                .range(RangeRequest { revision: floor, ..RangeRequest::all() })
+                .range(RangeRequest { revision: acknowledged, ..RangeRequest::all() })
                 .await
             {
-                Ok(old) => assert_whole(&old.get_ref().kvs, floor),
+                Ok(old) => assert_whole(&old.get_ref().kvs, acknowledged),
                 Err(status) => assert_eq!(Error::from_status(&status), Some(Error::Compacted)),
             }
         }

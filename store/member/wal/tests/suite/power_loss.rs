@@ -85,20 +85,20 @@ impl Promise {
         self.acknowledged = answers.last_ok().unwrap_or(0) as usize;
     }
 
-    fn check(&self, found: &Model, story: &str) {
+    fn check(&self, found: &Model, case: &str) {
         let allowed = &self.states[self.acknowledged..];
         let state = allowed.iter().find(|state| state.uncommitted() == found.uncommitted());
         assert!(
             state.is_some(),
-            "{story}: found {found:#?}, acknowledged was {:#?}",
+            "{case}: found {found:#?}, acknowledged was {:#?}",
             self.states[self.acknowledged]
         );
         let marks = self.states.iter().map(|state| state.committed);
-        assert!(marks.into_iter().any(|mark| mark == found.committed), "{story}: unknown commit");
+        assert!(marks.into_iter().any(|mark| mark == found.committed), "{case}: unknown commit");
         let next = found.last().map_or(0, |last| last.index + 1);
         assert!(
             found.committed.is_none_or(|mark| mark.index < next),
-            "{story}: commit index beyond the end of the log"
+            "{case}: commit index beyond the end of the log"
         );
     }
 }
@@ -114,8 +114,8 @@ async fn live_until(seed: u64, operation: u64) -> (TestDisk, Promise) {
     (disk, promise)
 }
 
-async fn recover(disk: &TestDisk, story: &str) -> (TestLog, Model) {
-    let (log, recovered) = open(disk).await.unwrap_or_else(|error| panic!("{story}: {error}"));
+async fn recover(disk: &TestDisk, case: &str) -> (TestLog, Model) {
+    let (log, recovered) = open(disk).await.unwrap_or_else(|error| panic!("{case}: {error}"));
     let found = Model::of(&log, &recovered).await;
     (log, found)
 }
@@ -132,20 +132,20 @@ async fn live_and_die(seed: u64, operation: u64) -> bool {
     disk.lose_power_at(fate.below(12));
     drop(open(&disk).await);
     disk = disk.lose_power(&mut fate);
-    let story = format!("seed {seed}, power lost at operation {operation}");
-    let (log, found) = recover(&disk, &story).await;
-    promise.check(&found, &story);
+    let case = format!("seed {seed}, power lost at operation {operation}");
+    let (log, found) = recover(&disk, &case).await;
+    promise.check(&found, &case);
 
     // Data that a recovery has reported must survive an immediate power loss.
     drop(log);
     disk = disk.lose_power(&mut fate);
-    let (log, again) = recover(&disk, &story).await;
-    assert_eq!(again, found, "{story}: reported and then lost");
+    let (log, again) = recover(&disk, &case).await;
+    assert_eq!(again, found, "{case}: reported and then lost");
 
     let mut promise = Promise::of(&found);
     promise.ask(&log, &mut fate, 8).await;
     disk = disk.lose_power(&mut fate);
-    promise.check(&recover(&disk, &story).await.1, &story);
+    promise.check(&recover(&disk, &case).await.1, &case);
     died
 }
 
@@ -156,16 +156,16 @@ async fn live_and_restart(seed: u64, operation: u64) -> bool {
     let refused = disk.operations() > operation;
     disk.lose_power_at(u64::MAX);
 
-    let story = format!("seed {seed}, disk refused from operation {operation}");
-    let (log, found) = recover(&disk, &story).await;
-    promise.check(&found, &story);
+    let case = format!("seed {seed}, disk refused from operation {operation}");
+    let (log, found) = recover(&disk, &case).await;
+    promise.check(&found, &case);
 
     let mut fate = Rng(seed ^ operation.wrapping_mul(0x5851_f42d_4c95_7f2d));
     let mut promise = Promise::of(&found);
     let count = fate.below(4) as usize;
     promise.ask(&log, &mut fate, count).await;
     let disk = disk.lose_power(&mut fate);
-    promise.check(&recover(&disk, &story).await.1, &story);
+    promise.check(&recover(&disk, &case).await.1, &case);
     refused
 }
 

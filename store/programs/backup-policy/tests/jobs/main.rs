@@ -1,6 +1,6 @@
 //! Runs backup jobs against a simulated member and a location in memory.
 
 mod age;
-mod lab;
 mod overlap;
 mod place;
+mod world;

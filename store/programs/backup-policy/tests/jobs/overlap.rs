@@ -10,7 +10,7 @@ use openraft_rt::AsyncRuntime as _;
 use sim::SimRuntime as R;
 use sim::random::dice::Dice;
 
-use crate::lab::{Lab, SECOND, leases_and_roles};
+use crate::world::{SECOND, World, leases_and_roles};
 
 const SEEDS: u64 = 10;
 
@@ -50,74 +50,74 @@ fn listed_moments_restore_if_files_are_damaged_or_lost() {
 
 fn campaign(trouble: Trouble) {
     let contested: usize =
-        (0..SEEDS).map(|seed| Lab::run(seed, move |it| trial(it, trouble))).sum();
+        (0..SEEDS).map(|seed| World::run(seed, move |it| trial(it, trouble))).sum();
     assert!(contested as u64 > SEEDS / 2, "only {contested} names were wanted by two jobs");
 }
 
 /// Returns how many names two jobs have wanted.
-async fn trial(mut lab: Lab, trouble: Trouble) -> usize {
-    let seed = lab.seed;
-    lab.job.every = Some(*lab.dice.pick(&[3, 7, 7, 3600]) * SECOND);
-    lab.job.retention.keep = NonZeroUsize::new(2).filter(|_| trouble == Trouble::Retention);
-    lab.place.files().overwrites = trouble == Trouble::Overwriting;
-    lab.place.files().failure_percent = *lab.dice.pick(&[0, 3, 10]);
+async fn trial(mut world: World, trouble: Trouble) -> usize {
+    let seed = world.seed;
+    world.job.every = Some(*world.dice.pick(&[3, 7, 7, 3600]) * SECOND);
+    world.job.retention.keep = NonZeroUsize::new(2).filter(|_| trouble == Trouble::Retention);
+    world.place.files().overwrites = trouble == Trouble::Overwriting;
+    world.place.files().failure_percent = *world.dice.pick(&[0, 3, 10]);
     for machine in 0..3 {
         if trouble == Trouble::Clocks {
-            lab.machines[machine]
+            world.machines[machine]
                 .host()
-                .step_wall_clock(lab.dice.millis(0..=1_500).as_nanos() as i64);
+                .step_wall_clock(world.dice.millis(0..=1_500).as_nanos() as i64);
         }
-        lab.start(machine, true);
+        world.start(machine, true);
     }
     let mut listed = Vec::new();
     for _ in 0..16 {
-        let lasting = lab.dice.millis(1..=3_000);
-        lab.work(lasting).await;
-        let machine = lab.dice.index(3);
-        match lab.dice.below(10) {
-            0..=3 => lab.start(machine, true),
-            4 | 5 => lab.kill(machine),
-            6 => (0..3).for_each(|machine| lab.kill(machine)),
-            7 if trouble == Trouble::Damage => damage(&mut lab),
-            _ => add_foreign_file(&mut lab),
+        let lasting = world.dice.millis(1..=3_000);
+        world.work(lasting).await;
+        let machine = world.dice.index(3);
+        match world.dice.below(10) {
+            0..=3 => world.start(machine, true),
+            4 | 5 => world.kill(machine),
+            6 => (0..3).for_each(|machine| world.kill(machine)),
+            7 if trouble == Trouble::Damage => damage(&mut world),
+            _ => add_foreign_file(&mut world),
         }
-        listed.extend(check(&mut lab, trouble).await);
+        listed.extend(check(&mut world, trouble).await);
     }
     if trouble == Trouble::Nothing {
-        let history = lab.history().await;
+        let history = world.history().await;
         for moment in listed {
-            lab.restore(moment, &history).await;
+            world.restore(moment, &history).await;
         }
     }
 
     // One job is left, and the location works again.
     let healed = Time::now::<R>();
-    lab.place.files().failure_percent = 0;
-    (1..3).for_each(|machine| lab.kill(machine));
-    lab.start(0, true);
-    lab.work(3 * SECOND).await;
+    world.place.files().failure_percent = 0;
+    (1..3).for_each(|machine| world.kill(machine));
+    world.start(0, true);
+    world.work(3 * SECOND).await;
     if trouble != Trouble::Damage {
         // The pause before a snapshot doubles with each one of the period.
-        R::sleep(lab.job.every.map_or(SECOND, |period| 4 * period).min(80 * SECOND)).await;
-        let history = lab.history().await;
-        let (route, file) = lab.restore(Moment::Latest, &history).await;
-        assert_eq!(route.revision, lab.revision, "seed {seed}");
+        R::sleep(world.job.every.map_or(SECOND, |period| 4 * period).min(80 * SECOND)).await;
+        let history = world.history().await;
+        let (route, file) = world.restore(Moment::Latest, &history).await;
+        assert_eq!(route.revision, world.revision, "seed {seed}");
         assert_eq!(leases_and_roles(&file), leases_and_roles(&history), "seed {seed}");
     }
-    if trouble == Trouble::Retention && lab.job.every < Some(60 * SECOND) {
+    if trouble == Trouble::Retention && world.job.every < Some(60 * SECOND) {
         R::sleep(15 * SECOND).await;
         let is_old = |it: &&Backup| Time::from(it.time) < healed;
-        assert_eq!(lab.place.backups().iter().find(is_old), None, "seed {seed}");
+        assert_eq!(world.place.backups().iter().find(is_old), None, "seed {seed}");
     }
     if trouble == Trouble::Nothing {
-        let problems = lab.checked().await.problems();
+        let problems = world.checked().await.problems();
         assert!(
             problems.iter().all(|it| it.contains("are not stored")),
             "seed {seed}: {problems:?}"
         );
     }
-    let contested = lab.place.files().contested.len();
-    (0..3).for_each(|machine| lab.kill(machine));
+    let contested = world.place.files().contested.len();
+    (0..3).for_each(|machine| world.kill(machine));
     contested
 }
 
@@ -141,35 +141,35 @@ fn choose_moments(catalog: &Catalog, dice: &mut Dice) -> Vec<Moment> {
 }
 
 /// Restores some of the listed moments, and returns them. No simulated time passes between the list and the restores.
-async fn check(lab: &mut Lab, trouble: Trouble) -> Vec<Moment> {
-    let history = lab.history().await;
-    let catalog = lab.checked().await.catalog();
-    let listed = choose_moments(&catalog, &mut lab.dice);
+async fn check(world: &mut World, trouble: Trouble) -> Vec<Moment> {
+    let history = world.history().await;
+    let catalog = world.checked().await.catalog();
+    let listed = choose_moments(&catalog, &mut world.dice);
     for &moment in &listed {
-        lab.restore(moment, &history).await;
+        world.restore(moment, &history).await;
     }
     let end = catalog.revisions().into_iter().map(|it| *it.end()).max();
     if end.is_some() && ![Trouble::Damage, Trouble::Clocks].contains(&trouble) {
-        let (route, _) = lab.restore(Moment::Latest, &history).await;
-        assert!(Some(route.revision) >= end, "seed {}: {route:?} is not the latest", lab.seed);
+        let (route, _) = world.restore(Moment::Latest, &history).await;
+        assert!(Some(route.revision) >= end, "seed {}: {route:?} is not the latest", world.seed);
     }
     listed
 }
 
 /// The file has a name that a job could have chosen.
-fn add_foreign_file(lab: &mut Lab) {
-    let (dice, backups) = (&mut lab.dice, lab.place.backups());
+fn add_foreign_file(world: &mut World) {
+    let (dice, backups) = (&mut world.dice, world.place.backups());
     let time = Time::now::<R>().0 + *dice.pick(&[-2_000, 1_000, 2_000, 9_000_000]);
     let date = DateTime::from_timestamp(time / 1000, 0).expect("it is a date");
-    let mut files = lab.place.files();
+    let mut files = world.place.files();
     if backups.is_empty() || dice.percent(30) {
-        let backup = Backup { time: date, label: lab.job.label.clone() };
+        let backup = Backup { time: date, label: world.job.label.clone() };
         files.snapshots.entry(backup).or_insert(b"foreign".to_vec());
         return;
     }
     // A foreign first file could not be told from a damaged one if no other file fits the snapshot. That is so in an
     // empty folder, and after the snapshot was replaced.
-    let revision = lab.revision + dice.below(9) as i64;
+    let revision = world.revision + dice.below(9) as i64;
     let previous = dice.below(2).max(files.overwrites.into());
     let name =
         format!("{time}_{revision}_{}_{previous:08x}_{:08x}.v1", time - 1, dice.below(1 << 32));
@@ -181,8 +181,8 @@ fn add_foreign_file(lab: &mut Lab) {
     }
 }
 
-fn damage(lab: &mut Lab) {
-    let (dice, files) = (&mut lab.dice, &mut *lab.place.files());
+fn damage(world: &mut World) {
+    let (dice, files) = (&mut world.dice, &mut *world.place.files());
     let names =
         files.changes.iter().flat_map(|(backup, it)| it.keys().map(|it| (backup.clone(), *it)));
     let Some((backup, name)) = dice.shuffled(names.collect()).pop() else { return };
@@ -197,12 +197,13 @@ fn damage(lab: &mut Lab) {
 #[test]
 fn a_removal_that_hangs_holds_up_no_backup() {
     for with_changes in [false, true] {
-        Lab::run(0, move |mut lab| async move {
-            lab.place.files().removals_hang = true;
-            (lab.job.every, lab.job.retention.keep) = (Some(100 * SECOND), NonZeroUsize::new(1));
-            lab.start(0, with_changes);
+        World::run(0, move |mut world| async move {
+            world.place.files().removals_hang = true;
+            (world.job.every, world.job.retention.keep) =
+                (Some(100 * SECOND), NonZeroUsize::new(1));
+            world.start(0, with_changes);
             R::sleep(700 * SECOND).await;
-            assert!(lab.place.backups().len() >= 6, "{:?}", lab.place.backups());
+            assert!(world.place.backups().len() >= 6, "{:?}", world.place.backups());
         });
     }
 }
@@ -210,52 +211,52 @@ fn a_removal_that_hangs_holds_up_no_backup() {
 #[test]
 fn a_damaged_file_is_not_the_backup_of_its_period() {
     for with_changes in [false, true] {
-        Lab::run(0, move |mut lab| async move {
-            lab.job.every = Some(1_000_000_000 * SECOND);
-            lab.start(0, with_changes);
+        World::run(0, move |mut world| async move {
+            world.job.every = Some(1_000_000_000 * SECOND);
+            world.start(0, with_changes);
             R::sleep(5 * SECOND).await;
-            lab.kill(0);
-            let mut junk = lab.place.backups().remove(0);
+            world.kill(0);
+            let mut junk = world.place.backups().remove(0);
             if with_changes {
                 junk.time += SECOND;
             }
-            lab.place.files().snapshots.insert(junk.clone(), Vec::new());
-            lab.start(0, with_changes);
+            world.place.files().snapshots.insert(junk.clone(), Vec::new());
+            world.start(0, with_changes);
             R::sleep(20 * SECOND).await;
-            assert_eq!(lab.place.backups().iter().filter(|it| **it > junk).count(), 1);
+            assert_eq!(world.place.backups().iter().filter(|it| **it > junk).count(), 1);
         });
     }
 }
 
 #[test]
 fn a_job_notices_that_its_snapshot_was_replaced() {
-    Lab::run(0, |mut lab| async move {
-        lab.job.every = Some(1_000_000_000 * SECOND);
-        lab.start(0, true);
-        lab.work(5 * SECOND).await;
-        let (backup, other) = (lab.place.backups().remove(0), lab.history().await);
-        lab.place.files().snapshots.insert(backup, other);
-        lab.work(20 * SECOND).await;
+    World::run(0, |mut world| async move {
+        world.job.every = Some(1_000_000_000 * SECOND);
+        world.start(0, true);
+        world.work(5 * SECOND).await;
+        let (backup, other) = (world.place.backups().remove(0), world.history().await);
+        world.place.files().snapshots.insert(backup, other);
+        world.work(20 * SECOND).await;
         R::sleep(5 * SECOND).await;
-        let (route, _) = lab.restore(Moment::Latest, &lab.history().await).await;
-        assert_eq!(route.revision, lab.revision);
-        assert!(lab.checked().await.problems()[0].contains("has replaced another snapshot"));
+        let (route, _) = world.restore(Moment::Latest, &world.history().await).await;
+        assert_eq!(route.revision, world.revision);
+        assert!(world.checked().await.problems()[0].contains("has replaced another snapshot"));
     });
 }
 
 #[test]
 fn a_snapshot_without_changes_can_be_the_latest_moment() {
-    Lab::run(0, |mut lab| async move {
-        lab.start(0, true);
-        lab.work(5 * SECOND).await;
-        lab.kill(0);
-        lab.work(10 * SECOND).await;
-        lab.job.every = None;
-        lab.start(0, false);
+    World::run(0, |mut world| async move {
+        world.start(0, true);
+        world.work(5 * SECOND).await;
+        world.kill(0);
+        world.work(10 * SECOND).await;
+        world.job.every = None;
+        world.start(0, false);
         R::sleep(5 * SECOND).await;
-        let history = lab.history().await;
-        let (route, file) = lab.restore(Moment::Latest, &history).await;
-        assert_eq!((route.revision, route.files.len()), (lab.revision, 0));
+        let history = world.history().await;
+        let (route, file) = world.restore(Moment::Latest, &history).await;
+        assert_eq!((route.revision, route.files.len()), (world.revision, 0));
         assert!(!leases_and_roles(&history).0.is_empty());
         assert_eq!(leases_and_roles(&file), leases_and_roles(&history));
     });
@@ -263,38 +264,38 @@ fn a_snapshot_without_changes_can_be_the_latest_moment() {
 
 #[test]
 fn a_newer_snapshot_makes_up_for_a_lost_file_of_changes() {
-    Lab::run(0, |mut lab| async move {
-        lab.start(0, true);
-        lab.work(5 * SECOND).await;
-        lab.kill(0);
+    World::run(0, |mut world| async move {
+        world.start(0, true);
+        world.work(5 * SECOND).await;
+        world.kill(0);
         R::sleep(SECOND).await;
-        lab.place.files().changes.values_mut().for_each(|folder| drop(folder.pop_first()));
-        assert!(lab.survey().await.route(Moment::Latest).await.is_err());
-        lab.job.every = None;
-        lab.start(0, false);
+        world.place.files().changes.values_mut().for_each(|folder| drop(folder.pop_first()));
+        assert!(world.survey().await.route(Moment::Latest).await.is_err());
+        world.job.every = None;
+        world.start(0, false);
         R::sleep(5 * SECOND).await;
-        let (route, _) = lab.restore(Moment::Latest, &lab.history().await).await;
-        assert_eq!((route.revision, route.files.len()), (lab.revision, 0));
+        let (route, _) = world.restore(Moment::Latest, &world.history().await).await;
+        assert_eq!((route.revision, route.files.len()), (world.revision, 0));
     });
 }
 
 #[test]
 fn a_damaged_file_does_not_expire_the_last_good_backup() {
-    Lab::run(0, |mut lab| async move {
-        lab.job.every = None;
-        lab.start(0, false);
+    World::run(0, |mut world| async move {
+        world.job.every = None;
+        world.start(0, false);
         R::sleep(5 * SECOND).await;
-        let good = lab.place.backups().remove(0);
+        let good = world.place.backups().remove(0);
         R::sleep(250 * SECOND).await;
         let junk = Backup { time: good.time + 250 * SECOND, ..good.clone() };
-        lab.place.files().snapshots.insert(junk, Vec::new());
-        lab.job.every = Some(100 * SECOND);
-        lab.job.retention.keep = NonZeroUsize::new(1);
-        lab.start(0, true);
+        world.place.files().snapshots.insert(junk, Vec::new());
+        world.job.every = Some(100 * SECOND);
+        world.job.retention.keep = NonZeroUsize::new(1);
+        world.start(0, true);
         for _ in 0..1_200 {
             R::sleep(SECOND / 10).await;
-            assert!(lab.place.files().snapshots.values().any(|content| !content.is_empty()));
+            assert!(world.place.files().snapshots.values().any(|content| !content.is_empty()));
         }
-        assert!(!lab.place.backups().contains(&good));
+        assert!(!world.place.backups().contains(&good));
     });
 }

@@ -18,7 +18,7 @@ use crate::place::{JobSite, Place, download, verified_revision};
 
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 
-pub(crate) struct Lab {
+pub(crate) struct World {
     pub(crate) seed: u64,
     pub(crate) dice: Dice,
     pub(crate) place: Place,
@@ -30,7 +30,7 @@ pub(crate) struct Lab {
     changes: i64,
 }
 
-impl Lab {
+impl World {
     pub(crate) fn run<F>(seed: u64, test: impl FnOnce(Self) -> F + Send + 'static) -> F::Output
     where
         F: Future<Output: Send> + Send + 'static,
