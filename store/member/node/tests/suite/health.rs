@@ -1,5 +1,7 @@
 //! What the health checks report.
 
+use std::time::Duration;
+
 use detcd_api::etcdserverpb::PutRequest;
 use tonic::body::Body;
 use tonic::codegen::{Service, http};
@@ -9,8 +11,7 @@ use crate::operator::*;
 /// The results of `/health`, `/readyz` and `/livez`.
 async fn checks(op: &Operator, member: usize) -> [bool; 3] {
     let passes = async |path| {
-        let patience = std::time::Duration::from_secs(1);
-        let mut channel = op.client.connect(member, patience).await.unwrap();
+        let mut channel = op.client.connect(member, Duration::from_secs(1)).await.unwrap();
         let request = http::Request::get(format!("http://member/{path}")).body(Body::empty());
         channel.call(request.unwrap()).await.unwrap().status().is_success()
     };
@@ -23,7 +24,7 @@ fn a_member_is_not_ready_while_its_log_hangs() {
     for members in [1, 3] {
         operate(1, settings(members, |_| {}), async move |op| {
             let api = op.ready().await;
-            op.stall_log(members, HANG_MS, 1_000);
+            op.stall_log(members, HANG_MS, HANG_MS);
             timeout(500, api.kv().put(PutRequest::new("key", ""))).await;
             assert_eq!(checks(op, members).await, [false, false, true], "{members} members");
             wait(HANG_MS).await;
