@@ -40,7 +40,7 @@ pub use self::limits::Limits;
 pub use self::offline::Offline;
 pub use self::sweep::LASTING_TTL;
 pub use self::timeline::{Entry, Moment, Timeline};
-pub use self::wire::{call, call_with};
+pub use self::wire::call;
 use crate::history::Micros;
 use crate::model::{Command, Store};
 

@@ -50,30 +50,24 @@ impl Log for OwnLog {
     }
 }
 
-/// Whether etcd answers this request differently from the model. It omits the leases for `keys_only`.
+/// Whether etcd answers this request differently from the model:
+///
+/// - It omits the leases for `keys_only`, ignores `hashedPassword`, and stores an unknown permission type.
+/// - With two permissions for one key, it lists a repeated grant twice.
+/// - Its check of the permission for an empty range depends on the shape of an internal tree.
 fn is_known_difference(method: &MethodDescriptor, request: &[u8], store: &Store) -> bool {
     /// Go sorts longer lists with an unstable algorithm.
     const STABLE_SORT_MAX: usize = 12;
     let json = check::json(method.input(), request);
-    json.contains("\"keysOnly")
-        || (json.contains("\"sortTarget")
-            && store.keys.span_at(&Span::everything(), i64::MAX).count() > STABLE_SORT_MAX)
-        || differs_in_accounts(method, request, store)
-}
-
-/// Whether etcd's rules for users and permissions differ from the model's for this request:
-///
-/// - It ignores `hashedPassword`, and stores an unknown permission type.
-/// - With two permissions for one key, it lists a repeated grant twice.
-/// - Its check of the permission for an empty range depends on the shape of an internal tree.
-pub fn differs_in_accounts(method: &MethodDescriptor, request: &[u8], store: &Store) -> bool {
-    let json = check::json(method.input(), request);
+    let has = |field| json.contains(&format!("\"{field}"));
     let shares_its_key = || {
         let new = decode::<AuthRoleGrantPermissionRequest>(request).perm.unwrap_or_default();
         let mut known = store.tables.accounts.grants().into_iter().filter_map(|it| it.permission);
         known.any(|(key, end, _)| key.as_bytes() == new.key && end.as_bytes() != new.range_end)
     };
-    ["\"hashedPassword", "\"permType\":99"].iter().any(|field| json.contains(field))
+    ["keysOnly", "hashedPassword", "permType\":99"].into_iter().any(has)
+        || (has("sortTarget")
+            && store.keys.span_at(&Span::everything(), i64::MAX).count() > STABLE_SORT_MAX)
         || (method.name() == "RoleGrantPermission" && shares_its_key())
         || (store.tables.accounts.is_enabled
             && DynamicMessage::decode(method.input(), request).is_ok_and(|it| has_empty_range(&it)))

@@ -76,12 +76,7 @@ impl<W: World, L: Log> Caller<W, L> {
         let messages = vec![(opened, WatchMessage::Sent(decode(&first)))];
         requests.send(first).ok()?;
         let token = credential.token().map(|token| token.text.as_str());
-        let opening = wire::open(
-            route.channel,
-            method,
-            wire::metadata(token),
-            UnboundedReceiverStream::new(queue),
-        );
+        let opening = wire::open(route.channel, method, token, UnboundedReceiverStream::new(queue));
         let responses = self.machine.timeout(self.patience(), opening).await.ok()?.ok()?;
         let record = WatchStream { credential, member, opened, messages };
         Some(OpenWatch { requests, responses, record })

@@ -5,8 +5,8 @@ use futures_util::{FutureExt, Stream, stream};
 use prost_reflect::MethodDescriptor;
 use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
-use tonic::metadata::{MetadataMap, MetadataValue};
-use tonic::{Extensions, Request, Status, Streaming};
+use tonic::metadata::MetadataValue;
+use tonic::{Request, Status, Streaming};
 
 use super::methods;
 use crate::workload::Channel;
@@ -19,17 +19,7 @@ pub async fn call(
     token: Option<&str>,
     message: Bytes,
 ) -> Result<Bytes, Status> {
-    call_with(channel, method, metadata(token), message).await
-}
-
-/// Like [`call`], with any metadata.
-pub async fn call_with(
-    channel: impl Channel,
-    method: &MethodDescriptor,
-    metadata: MetadataMap,
-    message: Bytes,
-) -> Result<Bytes, Status> {
-    let mut responses = open(channel, method, metadata, stream::iter([message])).await?;
+    let mut responses = open(channel, method, token, stream::iter([message])).await?;
     let first = responses.message().await?;
     let mut answer = first.ok_or_else(|| Status::unknown("the stream has no response"))?.to_vec();
     while method.name() == "RangeStream"
@@ -40,24 +30,19 @@ pub async fn call_with(
     Ok(answer.into())
 }
 
-pub(super) fn metadata(token: Option<&str>) -> MetadataMap {
-    let mut metadata = MetadataMap::new();
-    // A member passes the user of a certificate on in this header. It must ignore a client's value.
-    metadata.insert("detcd-certificate-user", MetadataValue::from_static("root"));
-    if let Some(token) = token {
-        metadata.insert("token", token.parse().expect("tokens are ASCII"));
-    }
-    metadata
-}
-
 pub(super) async fn open(
     channel: impl Channel,
     method: &MethodDescriptor,
-    metadata: MetadataMap,
+    token: Option<&str>,
     messages: impl Stream<Item = Bytes> + Send + 'static,
 ) -> Result<Streaming<Bytes>, Status> {
     let mut client = Grpc::with_origin(channel, http::Uri::from_static("http://member"));
-    let request = Request::from_parts(metadata, Extensions::new(), messages);
+    let mut request = Request::new(messages);
+    // A member passes the user of a certificate on in this header. It must ignore a client's value.
+    request.metadata_mut().insert("detcd-certificate-user", MetadataValue::from_static("root"));
+    if let Some(token) = token {
+        request.metadata_mut().insert("token", token.parse().expect("tokens are ASCII"));
+    }
     let path = methods::grpc_path(method).parse().expect("the path is valid");
     let opening = async move {
         client.ready().await.map_err(|error| Status::unavailable(error.into().to_string()))?;

@@ -71,7 +71,7 @@ impl Default for Accounts {
 }
 
 impl Accounts {
-    pub fn password(&self, user: &str) -> Option<&str> {
+    pub(crate) fn password(&self, user: &str) -> Option<&str> {
         match &self.users.get(user)?.password {
             Password::Known(password) => Some(password),
             Password::Unknown | Password::Disabled => None,
@@ -79,7 +79,7 @@ impl Accounts {
     }
 
     /// Whether a simple token that `user` got at this auth revision is still valid.
-    pub fn accepts_token(&self, user: &str, auth_revision: u64) -> bool {
+    pub(crate) fn accepts_token(&self, user: &str, auth_revision: u64) -> bool {
         self.users.get(user).is_some_and(|user| user.tokens_valid_since <= auth_revision)
     }
 
