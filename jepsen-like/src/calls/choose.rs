@@ -32,7 +32,7 @@ struct Intent {
     user: Option<String>,
 }
 
-/// Draws requests that suit the state after `log`.
+/// Draws requests that suit the state of `log`.
 pub(super) struct Chooser<'a, L> {
     pub(super) log: &'a L,
     pub(super) calls: &'a Calls,
@@ -171,7 +171,7 @@ fn draw_user(method: &MethodDescriptor, focus: &Focus, dice: &mut Dice) -> Optio
 }
 
 /// An alarm, or a lack of permissions, makes the store refuse most calls. Returns the methods that end this.
-pub(super) fn remedy(store: &Store) -> Option<&'static [&'static str]> {
+fn remedy(store: &Store) -> Option<&'static [&'static str]> {
     if !store.tables.alarms.is_empty() {
         return Some(&["Alarm"]);
     }

@@ -7,11 +7,11 @@ use prost::Message;
 use prost_reflect::{DynamicMessage, ReflectMessage};
 use sim_random::{Stream, Streams};
 
-use super::choose::{Chooser, remedy};
+use super::choose::Chooser;
 use super::generate::inner_messages;
 use super::{Calls, Log, Position, Prediction, methods};
 use crate::dice::Dice;
-use crate::model::{Command, Requester, Store};
+use crate::model::{Command, Store};
 
 /// The callers' generator, with a model of its own.
 #[derive(Debug)]
@@ -33,20 +33,17 @@ impl Offline {
         self.model.lock()
     }
 
-    /// Draws a request for one of the methods, and its user. A repeated method is drawn more often.
+    /// Draws a request for one of the methods. A repeated method is drawn more often.
     pub fn draw(&mut self, methods: &[&'static str]) -> Command {
         let chooser = Chooser { log: &self.model, calls: &self.calls, limits: None };
-        let remedy = self.model.look(remedy).filter(|it| it.iter().all(|it| methods.contains(it)));
         loop {
-            let names = remedy.filter(|_| self.dice.percent(35)).unwrap_or(methods);
-            let method = *self.dice.pick(names);
+            let method = *self.dice.pick(methods);
             let draft = chooser.draw_for(methods::named(method), None, &mut self.dice);
-            if let Some((kind, request, user)) = draft {
+            if let Some((kind, request, _)) = draft {
                 let mut message =
                     DynamicMessage::decode(kind.input(), request).expect("it was drawn");
                 widen_reads(&mut message, &mut self.dice);
-                let by = user.as_deref().map_or(Requester::Anonymous, Requester::user);
-                return Command { by, ..Command::of_cluster(method, &message) };
+                return Command::of_cluster(method, &message);
             }
         }
     }

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use detcd_api::authpb::permission::Type::{Read, Write};
-use detcd_api::etcdserverpb::{AuthUserAddRequest, AuthUserGrantRoleRequest};
+use detcd_api::etcdserverpb::{
+    AuthUserAddRequest, AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest,
+};
 use detcd_convert::auth_rejection;
 use detcd_machine::Requester;
 use jepsen_like::history::Blob;
@@ -27,13 +29,13 @@ const CHANGES: [&str; 10] = [
     "RoleDelete",
 ];
 
-/// Checks every range between the edges of the permissions.
-fn check(world: &World) {
+/// Checks every range between the edges of present and earlier permissions.
+fn check(world: &World, edges: &mut BTreeSet<Blob>) {
     let (auth, accounts) = (world.machine.auth(), world.generator.model().tables.accounts.clone());
     let granted = accounts.grants().into_iter().filter_map(|grant| grant.permission);
-    let edges = granted.flat_map(|(key, end, _)| [key, end, Blob::default()]);
-    let edges = edges.flat_map(|edge| [[edge.as_bytes(), &[0]].concat().into(), edge]);
-    let edges: BTreeSet<Blob> = edges.collect();
+    let present = granted.flat_map(|(key, end, _)| [key, end]).chain([Blob::default()]);
+    edges.extend(present.flat_map(|edge| [[edge.as_bytes(), &[0]].concat().into(), edge]));
+    let edges = &*edges;
     let by = Requester::User { name: USER.to_owned(), auth_revision: auth.revision() };
     for (key, end) in edges.iter().flat_map(|key| edges.iter().map(move |end| (key, end))) {
         if key.is_empty() || !Span::new(key, end).contains(key.as_bytes()) {
@@ -54,7 +56,7 @@ proptest! {
         seed in any::<u64>().no_shrink(),
         changes in 0..60,
     ) {
-        let mut world = World::new(seed);
+        let (mut world, mut edges) = (World::new(seed), BTreeSet::new());
         for user in ["root", USER] {
             world.apply(&Command::of_cluster("UserAdd", &AuthUserAddRequest::new(user, user)));
         }
@@ -63,10 +65,13 @@ proptest! {
         world.apply(&Command::of_cluster("AuthEnable", &()));
         for _ in 0..changes {
             world.apply_any(&CHANGES);
+            // The role root would permit everything.
+            let root = AuthUserRevokeRoleRequest { name: USER.to_owned(), role: "root".to_owned() };
+            world.apply(&Command::of_cluster("UserRevokeRole", &root));
             if world.generator.dice.percent(7) {
                 world.restart();
             }
-            check(&world);
+            check(&world, &mut edges);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Converts between the calls of the general model and the machine's types.
+//! Converts between the calls of `jepsen-like` and the machine's types.
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::{self as rpc, ResponseHeader};
@@ -59,7 +59,10 @@ pub(super) fn answer(applied: &Applied) -> Result<Vec<u8>, Error> {
         Outcome::Lease(LeaseOutcome::Granted(LeaseGrant { id, ttl })) => {
             rpc::LeaseGrantResponse { id, ttl, ..Default::default() }.encode_to_vec()
         }
-        _ => Vec::new(),
+        Outcome::Compact | Outcome::Auth(_) | Outcome::Lease(LeaseOutcome::Revoked { .. }) => {
+            Vec::new()
+        }
+        other => panic!("no drawn call gives {other:?}"),
     })
 }
 

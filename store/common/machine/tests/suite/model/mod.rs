@@ -1,4 +1,4 @@
-//! Runs the calls of the simulator's generator on the state machine, and lets the simulator's model judge the results.
+//! Runs calls on the state machine. The generator of `jepsen-like` draws them, and its model judges the results.
 
 mod calls;
 mod determinism;
@@ -6,7 +6,9 @@ mod determinism;
 use std::collections::BTreeMap;
 
 use detcd_api::Error;
-use detcd_api::etcdserverpb::{CompactionRequest, RangeRequest};
+use detcd_api::etcdserverpb::{
+    CompactionRequest, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest,
+};
 use detcd_machine::{
     Applied, Command, Event, EventKind, LeaseCheckpoint, LeaseCommand, LeaseOutcome, Machine,
     MemberAttributes, Outcome, RangeOutcome, RangeReader, Rejection, Requester, Revision, Row,
@@ -35,7 +37,7 @@ const WRITES: [&str; 10] = [
     "LeaseGrant",
     "LeaseRevoke",
 ];
-/// The errors of a member's validation, on which the machine relies.
+/// The errors that only a member's validation gives.
 const INVALID: [Error; 6] = [
     Error::EmptyKey,
     Error::ValueProvided,
@@ -125,7 +127,10 @@ impl World {
     /// Draws a call that can reach the machine.
     fn draw(&mut self, methods: &[&'static str]) -> (Call, Command) {
         loop {
-            let call = Call { by: model::Requester::Cluster, ..self.generator.draw(methods) };
+            let mut call = self.generator.draw(methods);
+            if call.method == "Txn" && self.generator.dice.percent(25) {
+                call = self.write_then_read();
+            }
             let Some(command) = calls::command(&call) else { continue };
             let mut model = self.generator.model();
             let reasons = model.refusals(&call);
@@ -147,6 +152,24 @@ impl World {
                 return (call, command);
             }
         }
+    }
+
+    /// In a larger transaction, the rows of other operations could hide that `rows_needed` omits a row of the read.
+    fn write_then_read(&mut self) -> Call {
+        let write = self.generator.draw(&["Put", "Put", "DeleteRange"]);
+        let write = match write.method {
+            "Put" => write.request::<PutRequest>().into(),
+            _ => write.request::<DeleteRangeRequest>().into(),
+        };
+        let dice = &mut self.generator.dice;
+        let read = RangeRequest {
+            limit: *dice.pick(&[1, 2, 3]),
+            sort_order: *dice.pick(&[0, 1, 2]),
+            sort_target: *dice.pick(&[0, 0, 1, 2, 3, 4]),
+            ..RangeRequest::all()
+        };
+        let txn = TxnRequest { success: vec![write, read.into()], ..TxnRequest::default() };
+        Call::of_cluster("Txn", &txn)
     }
 
     pub(crate) fn apply_any(&mut self, methods: &[&'static str]) {
