@@ -7,7 +7,8 @@ use detcd_budget::{Account, Charge};
 use detcd_machine::{AuthRejection, Command, Machine, Range, Rejection, Requester, Txn};
 use detcd_runtime::Runtime;
 use detcd_state::{ChargedRange, Delivery, ReadError};
-use futures_util::TryFutureExt;
+use futures_util::future::try_join;
+use futures_util::{FutureExt, TryFutureExt};
 
 use crate::{Answer, RangeAnswer, Replica, Unavailable};
 
@@ -74,13 +75,14 @@ impl<R: Runtime> Replica<R> {
         self.inner.reads.barrier()
     }
 
-    /// Like [`read_barrier`](Self::read_barrier), but also fails if the log's disk hangs, which a read may not notice.
+    /// Like [`read_barrier`](Self::read_barrier), but also fails if entries wait for a hung disk, which a read may not
+    /// notice.
     pub async fn check_health(&self) -> Result<(), Unavailable> {
-        let checking = async {
-            self.leader_ops().log_progress().await;
-            self.read_barrier().await
-        };
-        self.inner.leadership.bounded(checking).await
+        let log = self.inner.leadership.bounded(self.leader_ops().log_progress().map(Ok));
+        let log = log.inspect_err(|_| {
+            tracing::warn!("a write to the log exceeds the request timeout; check the disk");
+        });
+        try_join(log, self.read_barrier()).await.map(drop)
     }
 
     /// Reads the local state. The read is linearizable only after a [`read_barrier`](Self::read_barrier).

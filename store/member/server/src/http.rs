@@ -99,7 +99,7 @@ pub(super) fn health_body(healthy: bool, reason: &str) -> String {
     serde_json::json!({ "health": healthy.to_string(), "reason": reason }).to_string()
 }
 
-/// Checks that the member can read a key. The key need not exist.
+/// Checks that the member can read a key, which need not exist. Unless `serializable`, its log must not hang either.
 pub(super) async fn read<R: Runtime>(
     replica: &Replica<R>,
     serializable: bool,

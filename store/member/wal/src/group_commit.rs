@@ -18,7 +18,7 @@ pub(super) struct Shared<R: Runtime> {
     state: Mutex<State<R>>,
     /// Notified when an operation is queued or the log must stop.
     pub wake: Notify,
-    /// Notified after each written batch, to wake callers that wait for room in the queue.
+    /// Notified after each written batch, to wake callers that wait for room or for progress.
     pub drained: Notify,
     /// The reason why the log has failed.
     pub failure: SetOnce<String>,

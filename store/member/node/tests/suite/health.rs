@@ -21,14 +21,17 @@ async fn checks(op: &Operator, member: usize) -> [bool; 3] {
 #[test]
 fn a_member_is_not_ready_while_its_log_hangs() {
     const HANG_MS: u64 = 30_000;
-    for members in [1, 3] {
+    for (members, member) in [(1, 1), (3, 1), (3, 3)] {
         operate(1, settings(members, |_| {}), async move |op| {
             let api = op.ready().await;
-            op.stall_log(members, HANG_MS, HANG_MS);
-            timeout(500, api.kv().put(PutRequest::new("key", ""))).await;
-            assert_eq!(checks(op, members).await, [false, false, true], "{members} members");
-            wait(HANG_MS).await;
-            assert_eq!(checks(op, members).await, [true; 3], "{members} members");
+            for (sync_ms, is_ready) in [(1_000, true), (HANG_MS, false)] {
+                op.stall_log(member, sync_ms, HANG_MS);
+                timeout(500, api.kv().put(PutRequest::new("key", ""))).await;
+                let expected = [is_ready, is_ready, true];
+                assert_eq!(checks(op, member).await, expected, "member {member} of {members}");
+                wait(HANG_MS).await;
+            }
+            assert_eq!(checks(op, member).await, [true; 3], "member {member} of {members}");
         });
     }
 }

@@ -186,6 +186,24 @@ async fn room_blocks_while_the_queue_is_full() {
 }
 
 #[tokio::test]
+async fn progress_blocks_only_while_an_entry_waits_for_the_disk() {
+    let disk = TestDisk::new();
+    let (log, _) = open(&disk).await.unwrap();
+    let blocks = || pin!(log.progress()).poll(&mut Context::from_waker(Waker::noop())).is_pending();
+    assert!(!blocks());
+    let held = HeldSyncs::of(&disk);
+    log.append(vec![entry(1, 0, 10), entry(1, 1, 10)], drop);
+    assert!(blocks());
+    drop(held);
+    log.progress().await;
+    assert!(!blocks());
+    log.truncate_after(Some(at(1, 0))).await.unwrap();
+    assert!(!blocks());
+    log.install(at(2, 9)).await.unwrap();
+    assert!(!blocks());
+}
+
+#[tokio::test]
 async fn a_waiting_commit_index_leaves_room_in_the_smallest_queue() {
     let options = Options { queue_bytes_max: 1, ..OPTIONS };
     let (log, _) = open_with(&TestDisk::new(), options).await.unwrap();
