@@ -7,7 +7,7 @@
 use super::life::{Life, Lives};
 use super::violation;
 use crate::checker::{Options, Violation};
-use crate::history::{Event, History, Micros, Seconds};
+use crate::history::{AlarmKind, Event, History, MaintenanceRecord, Micros, Seconds};
 use crate::observation::{Fact, Role};
 
 const SECOND: Micros = 1_000_000;
@@ -30,12 +30,13 @@ pub(super) fn check(
     let Some(over) = history.events.iter().map(Event::time).max() else { return };
     let leases = lives.len() as u64;
     let queue = leases * SECOND / ENDED_PER_SECOND + (leases / ENDED_TOGETHER + 1) * options.slack;
-    let allowance = options.clocks.extension + queue + options.maintenance_delay + NOTICE;
+    let (allowance, disarmed) = (queue + options.maintenance_delay + NOTICE, disarmed(history));
     for (id, life) in lives.iter() {
         let Some(ttl) = life.granted() else { continue };
         let time = u64::try_from(ttl).unwrap_or(0).saturating_mul(SECOND);
         let from = last_renewal(life).max(calm);
-        let due = from.saturating_add(time + allowance);
+        let expiry = from.saturating_add(time + options.clocks.extension);
+        let due = expiry.max(disarmed).saturating_add(allowance);
         let (ended, what) = match life.end {
             Some(end) => (end.time, "ended"),
             // No end of the lease was seen. This proves that the lease still exists only if members report every entry
@@ -54,6 +55,18 @@ pub(super) fn check(
             found.push(violation("LATE", text).at(life.grant.map(|grant| grant.op), ended));
         }
     }
+}
+
+/// When an operator last disarmed a CORRUPT alarm. As in etcd, that alarm refuses the revocation of an expired lease.
+fn disarmed(history: &History) -> Micros {
+    let times = history.events.iter().filter_map(|event| match event {
+        Event::Upkeep(line) => {
+            matches!(line.record, MaintenanceRecord::Disarmed { kind: AlarmKind::Corrupt, .. })
+                .then_some(line.time)
+        }
+        _ => None,
+    });
+    times.max().unwrap_or(0)
 }
 
 /// The latest moment at which a client may have renewed the lease.

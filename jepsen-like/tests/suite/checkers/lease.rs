@@ -226,6 +226,24 @@ fn the_ttl_starts_again_at_the_first_entry_that_a_new_leader_applies() {
 }
 
 #[test]
+fn only_a_corrupt_alarm_delays_an_expiry_and_only_until_it_is_disarmed() {
+    use jepsen_like::history::AlarmKind::{Corrupt, NoSpace};
+    use jepsen_like::history::{MaintenanceLine, MaintenanceRecord};
+
+    for (kind, second, expected) in
+        [(Corrupt, 25, None), (Corrupt, 22, lease("LATE")), (NoSpace, 25, lease("LATE"))]
+    {
+        let mut tale = Tale::default().led();
+        tale.grant(0, 7, 5, 1);
+        tale.history.push(Event::Healed { time: 10 * SECOND });
+        let (time, record) = (second * SECOND, MaintenanceRecord::Disarmed { kind, done: true });
+        tale.history.push(Event::Upkeep(MaintenanceLine { time, called: time, member: 1, record }));
+        tale.line(29 * SECOND, 1, 7, LeaseChange::Expired);
+        assert_eq!(tale.verdict(), expected, "{kind:?} at {second} s");
+    }
+}
+
+#[test]
 fn maintenance_may_delay_an_expiry_only_by_the_stated_time() {
     for (delay, expected) in [(0, Some("LATE")), (8, Some("LATE")), (10, None)] {
         let mut tale = Tale::default().led();
