@@ -77,20 +77,15 @@ impl Members {
         let nodes = vec![a.unwrap(), b.unwrap(), c.unwrap()];
         Self { nodes, configs, folder }
     }
-
-    /// Waits for an alarm.
-    async fn alarms(&self) -> Vec<Alarm> {
-        let replica = self.nodes[0].replica();
-        until("an alarm", async || !replica.maintenance().alarms().is_empty()).await;
-        replica.maintenance().alarms()
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_corrupt_member_gets_an_alarm_and_fails_the_initial_check() {
     let mut members = Members::start().await;
-    let wrong = members.nodes[2].replica().member_id();
-    assert_eq!(members.alarms().await, [Alarm { kind: AlarmKind::Corrupt, member: wrong }]);
+    let alarm = Alarm { kind: AlarmKind::Corrupt, member: members.nodes[2].replica().member_id() };
+    // If one member is late, the other two disagree without a majority, and both get an alarm for a while.
+    let alarms = || members.nodes[0].replica().maintenance().alarms();
+    until("an alarm for the corrupt member alone", async || alarms() == [alarm]).await;
 
     detcd_embed::stop(members.nodes.remove(2)).await;
     let config = Config {
