@@ -7,7 +7,9 @@
 use super::life::{Life, Lives};
 use super::violation;
 use crate::checker::{Options, Violation};
-use crate::history::{AlarmKind, Event, History, MaintenanceRecord, Micros, Seconds};
+use crate::history::{
+    AlarmKind, Event, History, MaintenanceLine, MaintenanceRecord, Micros, RefusalKind, Seconds,
+};
 use crate::observation::{Fact, Role};
 
 const SECOND: Micros = 1_000_000;
@@ -30,13 +32,16 @@ pub(super) fn check(
     let Some(over) = history.events.iter().map(Event::time).max() else { return };
     let leases = lives.len() as u64;
     let queue = leases * SECOND / ENDED_PER_SECOND + (leases / ENDED_TOGETHER + 1) * options.slack;
-    let (allowance, disarmed) = (queue + options.maintenance_delay + NOTICE, disarmed(history));
+    let allowance = queue + options.maintenance_delay + NOTICE;
+    let alarm = corrupt_period(history);
     for (id, life) in lives.iter() {
         let Some(ttl) = life.granted() else { continue };
         let time = u64::try_from(ttl).unwrap_or(0).saturating_mul(SECOND);
         let from = last_renewal(life).max(calm);
         let expiry = from.saturating_add(time + options.clocks.extension);
-        let due = expiry.max(disarmed).saturating_add(allowance);
+        let blocking = alarm.filter(|(seen, _)| *seen <= expiry.saturating_add(allowance));
+        let due =
+            blocking.map_or(expiry, |(_, disarmed)| expiry.max(disarmed)).saturating_add(allowance);
         let (ended, what) = match life.end {
             Some(end) => (end.time, "ended"),
             // No end of the lease was seen. This proves that the lease still exists only if members report every entry
@@ -57,16 +62,21 @@ pub(super) fn check(
     }
 }
 
-/// When an operator last disarmed a CORRUPT alarm. As in etcd, that alarm refuses the revocation of an expired lease.
-fn disarmed(history: &History) -> Micros {
-    let times = history.events.iter().filter_map(|event| match event {
-        Event::Upkeep(line) => {
-            matches!(line.record, MaintenanceRecord::Disarmed { kind: AlarmKind::Corrupt, .. })
-                .then_some(line.time)
+/// When a client first saw a CORRUPT alarm, and when an operator last disarmed one. As in etcd, that alarm refuses the
+/// revocation of an expired lease.
+fn corrupt_period(history: &History) -> Option<(Micros, Micros)> {
+    let seen = history.events.iter().filter(|event| match event {
+        Event::Fail { error, .. } => error.kind == RefusalKind::Corrupt,
+        Event::Upkeep(MaintenanceLine { record: MaintenanceRecord::Alarms { active }, .. }) => {
+            active.contains(&AlarmKind::Corrupt)
         }
-        _ => None,
+        _ => false,
     });
-    times.max().unwrap_or(0)
+    let disarmed = history.events.iter().filter(|event| {
+        matches!(event, Event::Upkeep(line)
+            if matches!(line.record, MaintenanceRecord::Disarmed { kind: AlarmKind::Corrupt, .. }))
+    });
+    seen.map(Event::time).min().zip(disarmed.map(Event::time).max())
 }
 
 /// The latest moment at which a client may have renewed the lease.

@@ -3,10 +3,11 @@
 
 use jepsen_like::checker::{Clocks, Options, Verdict, check};
 use jepsen_like::history::{
-    Applied, Blob, DeleteRangeRequest, Event, Header, History, Info, InfoKind, KeyValue, KvEvent,
-    KvEventKind, LeaseChange, LeaseId, LeaseLine, LeaseRequest, LeaseResponse, LockRequest, Micros,
-    OpId, PutRequest, PutResponse, Refusal, RefusalKind, Request, RequestOp, Response, TxnRequest,
-    WatchLine, WatchRecord, lock_key,
+    AlarmKind, Applied, Blob, DeleteRangeRequest, Event, Header, History, Info, InfoKind, KeyValue,
+    KvEvent, KvEventKind, LeaseChange, LeaseId, LeaseLine, LeaseRequest, LeaseResponse,
+    LockRequest, MaintenanceLine, MaintenanceRecord, Micros, OpId, PutRequest, PutResponse,
+    Refusal, RefusalKind, Request, RequestOp, Response, TxnRequest, WatchLine, WatchRecord,
+    lock_key,
 };
 use jepsen_like::observation::{Fact, LogId, Observation, Role};
 
@@ -226,20 +227,29 @@ fn the_ttl_starts_again_at_the_first_entry_that_a_new_leader_applies() {
 }
 
 #[test]
-fn only_a_corrupt_alarm_delays_an_expiry_and_only_until_it_is_disarmed() {
-    use jepsen_like::history::AlarmKind::{Corrupt, NoSpace};
-    use jepsen_like::history::{MaintenanceLine, MaintenanceRecord};
-
-    for (kind, second, expected) in
-        [(Corrupt, 25, None), (Corrupt, 22, lease("LATE")), (NoSpace, 25, lease("LATE"))]
-    {
+fn only_a_timely_corrupt_alarm_delays_an_expiry_and_only_until_it_is_disarmed() {
+    for (kind, listed, disarmed, expected) in [
+        (AlarmKind::Corrupt, 12, 25, None),
+        (AlarmKind::Corrupt, 12, 22, lease("LATE")),
+        (AlarmKind::Corrupt, 24, 25, lease("LATE")),
+        (AlarmKind::NoSpace, 12, 25, lease("LATE")),
+    ] {
         let mut tale = Tale::default().led();
         tale.grant(0, 7, 5, 1);
         tale.history.push(Event::Healed { time: 10 * SECOND });
-        let (time, record) = (second * SECOND, MaintenanceRecord::Disarmed { kind, done: true });
-        tale.history.push(Event::Upkeep(MaintenanceLine { time, called: time, member: 1, record }));
+        for (time, record) in [
+            (listed * SECOND, MaintenanceRecord::Alarms { active: vec![kind] }),
+            (disarmed * SECOND, MaintenanceRecord::Disarmed { kind, done: true }),
+        ] {
+            tale.history.push(Event::Upkeep(MaintenanceLine {
+                time,
+                called: time,
+                member: 1,
+                record,
+            }));
+        }
         tale.line(29 * SECOND, 1, 7, LeaseChange::Expired);
-        assert_eq!(tale.verdict(), expected, "{kind:?} at {second} s");
+        assert_eq!(tale.verdict(), expected, "{kind:?} from {listed} s to {disarmed} s");
     }
 }
 
