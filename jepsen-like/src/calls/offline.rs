@@ -13,7 +13,7 @@ use super::{Calls, Log, Position, Prediction, methods};
 use crate::dice::Dice;
 use crate::model::{Command, Store};
 
-/// The callers' generator, with a model of its own.
+/// Draws the same kinds of requests as a [`Caller`](super::Caller), but from the state of a local model.
 #[derive(Debug)]
 pub struct Offline {
     pub dice: Dice,

@@ -62,8 +62,8 @@ pub(super) fn check(
     }
 }
 
-/// When a client first saw a CORRUPT alarm, and when an operator last disarmed one. As in etcd, that alarm refuses the
-/// revocation of an expired lease.
+/// The period from the first sign of a CORRUPT alarm to the last disarm.
+/// As in etcd, no lease can be revoked during that alarm.
 fn corrupt_period(history: &History) -> Option<(Micros, Micros)> {
     let seen = history.events.iter().filter(|event| match event {
         Event::Fail { error, .. } => error.kind == RefusalKind::Corrupt,

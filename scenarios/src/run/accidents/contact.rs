@@ -13,7 +13,7 @@ pub(super) struct Contact {
     running: BTreeMap<usize, (u64, Duration)>,
     /// Since when each link has passed messages at full speed in both directions. The lower number comes first.
     links: BTreeMap<(usize, usize), Duration>,
-    /// For each running member: since when no path has led from it to a quorum, or to a further running member.
+    /// Since when each running member has had no path to a quorum. The time restarts when it reaches one more member.
     outnumbered: BTreeMap<usize, Duration>,
     /// For each member, the running members to which a path leads.
     groups: BTreeMap<usize, BTreeSet<usize>>,

@@ -66,7 +66,7 @@ pub(super) fn answer(applied: &Applied) -> Result<Vec<u8>, Error> {
     })
 }
 
-/// Has no header.
+/// The response has an empty header, because the machine knows no cluster.
 pub(super) fn range_response(outcome: &RangeOutcome) -> RangeResponse {
     let kvs = outcome.kvs.iter().map(|kv| key_value(kv)).collect();
     RangeResponse { kvs, more: outcome.more, count: outcome.count, ..Default::default() }

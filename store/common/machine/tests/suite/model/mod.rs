@@ -37,7 +37,7 @@ const WRITES: [&str; 10] = [
     "LeaseGrant",
     "LeaseRevoke",
 ];
-/// The errors that only a member's validation gives.
+/// A member refuses requests with these errors before they reach the machine.
 const INVALID: [Error; 6] = [
     Error::EmptyKey,
     Error::ValueProvided,
@@ -218,7 +218,7 @@ impl World {
         revision.map(|revision| calls::key_value(&self.store.value(revision)))
     }
 
-    /// Applies a transaction without its lists, compacts the history, and then reads the lists.
+    /// Applies a transaction without reading its key-values, compacts the history, and reads them afterwards.
     fn apply_and_list(&mut self, keys_max: usize) {
         let (call, Command::Txn(txn)) = self.draw(&["Txn"]) else { unreachable!() };
         let oldest = self.machine.compact_revision().max(1);
