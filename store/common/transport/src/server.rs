@@ -273,7 +273,7 @@ mod tests {
     use detcd_runtime::Connection;
     use detcd_runtime::tokio::TokioRuntime;
     use futures_util::future::BoxFuture;
-    use openraft_rt::AsyncRuntime;
+    use openraft_rt::{AsyncRuntime, Instant};
 
     use super::*;
 
@@ -298,10 +298,12 @@ mod tests {
         let server = Server::new(handler, ServerOptions::default());
         let (attempts, stop) = (Arc::default(), Stop::default());
         let listener = Box::new(Exhausted(Arc::clone(&attempts)));
-        let accepting = server.accept::<TokioRuntime>(listener, stop);
-        let time = Duration::from_millis(200);
-        TokioRuntime::timeout(time, accepting).await.expect_err("the listener keeps running");
-        let attempts = attempts.load(Ordering::Relaxed);
-        assert!((2..=6).contains(&attempts), "{attempts} attempts within {time:?}");
+        let begin = <TokioRuntime as AsyncRuntime>::Instant::now();
+        let mut accepting = std::pin::pin!(server.accept::<TokioRuntime>(listener, stop));
+        while attempts.load(Ordering::Relaxed) < 5 {
+            let step = TokioRuntime::timeout(Duration::from_millis(1), &mut accepting);
+            step.await.expect_err("the listener keeps running");
+        }
+        assert!(begin.elapsed() >= Duration::from_millis(5 + 10 + 20 + 40));
     }
 }

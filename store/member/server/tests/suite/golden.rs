@@ -1,11 +1,13 @@
 //! Replays recorded requests through the JSON gateway, and compares the responses with etcd's field by field. The
 //! gateway calls the gRPC services, so this tests both.
 
+use std::time::Duration;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use detcd_runtime::Network;
 use detcd_runtime::tokio::{TcpNetwork, TokioRuntime};
-use openraft_rt::AsyncRuntime;
+use openraft_rt::{AsyncRuntime, Instant};
 use serde_json::{Value as Json, json};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -79,6 +81,7 @@ async fn replay(lines: &str) -> usize {
     let mut compared = 0;
     let mut token: Option<String> = None;
     let mut listed = false;
+    let begin = <TokioRuntime as AsyncRuntime>::Instant::now();
     for (number, line) in lines.lines().enumerate() {
         let mut line: Json = serde_json::from_str(line).unwrap();
         let path = line["path"].as_str().unwrap().to_owned();
@@ -118,6 +121,7 @@ async fn replay(lines: &str) -> usize {
         }
         mask_learner(&mut answer);
         mask_file(&mut answer);
+        allow_for_delay(&mut answer, &response, begin.elapsed());
         if let Some(given) = answer.get_mut("token") {
             token = given.as_str().map(str::to_owned);
             *given = "(token)".into();
@@ -146,7 +150,7 @@ async fn knows_its_version(member: &Channel) {
     panic!("the cluster version was never set");
 }
 
-const WAIT: std::time::Duration = std::time::Duration::from_millis(100);
+const WAIT: Duration = Duration::from_millis(100);
 const WAITS_MAX: usize = 200;
 
 struct Caller<'a> {
@@ -159,6 +163,16 @@ async fn send(caller: &Caller<'_>, path: &str, request: &Json) -> (u16, Json) {
     let answer = http_json::post(caller.member, path, caller.token, request.to_string()).await;
     let status = answer.status.as_u16();
     (status, http_json::without_old_error(answer.json().await))
+}
+
+/// Accepts a lease's remaining time if it is shorter than the recorded one by at most the duration of the replay.
+fn allow_for_delay(answer: &mut Json, recorded: &Json, elapsed: Duration) {
+    let remaining = |json: &Json| json.get("grantedTTL").and(json["TTL"].as_str()?.parse().ok());
+    if let (Some::<u64>(left), Some(recorded_left)) = (remaining(answer), remaining(recorded))
+        && (left..=left + elapsed.as_secs()).contains(&recorded_left)
+    {
+        answer["TTL"] = recorded["TTL"].clone();
+    }
 }
 
 /// Masks the ids of learners, because they depend on the time when the learner was added. Members are listed by id, so

@@ -19,7 +19,10 @@ use tonic::{Code, Status};
 const PATIENCE: Duration = Duration::from_secs(60);
 
 async fn start(disk: &TestDisk) -> Member {
-    detcd_embed::start_on(detcd_embed::on_free_ports(), Arc::new(disk.clone())).await.unwrap()
+    let mut config = detcd_embed::on_free_ports();
+    // The test takes a sync for a write to the log, so the database must not commit.
+    config.flush_interval = 10 * PATIENCE;
+    detcd_embed::start_on(config, Arc::new(disk.clone())).await.unwrap()
 }
 
 async fn eventually(what: &str, mut is_so: impl AsyncFnMut() -> bool) {

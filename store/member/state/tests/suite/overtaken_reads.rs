@@ -92,7 +92,7 @@ async fn a_read_that_is_overtaken_at_any_step_answers_from_the_earlier_or_the_la
             });
             if early.await.is_ready() {
                 // These only wait for another thread, which may already have finished.
-                let may_be_ready = matches!(kind, "transaction" | "events" | "indexed events");
+                let may_be_ready = !ranges.contains(&kind);
                 assert!(attempt > 3 || may_be_ready, "{kind} never lets other tasks run");
                 break;
             }

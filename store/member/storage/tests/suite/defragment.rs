@@ -1,6 +1,7 @@
 //! Tests that a defragmentation returns free space while the storage stays in use (G73).
 
-use std::pin::pin;
+use std::pin::{Pin, pin};
+use std::time::Duration;
 
 use detcd_machine::{Change, Revision};
 use detcd_runtime::tokio::TokioRuntime;
@@ -9,6 +10,7 @@ use detcd_testing::disk::{HeldSyncs, TestDisk};
 use detcd_testing::rng::Rng;
 use detcd_testing::task::run;
 use futures_util::FutureExt;
+use openraft_rt::AsyncRuntime;
 
 use super::install::{install, snapshot_of};
 use super::model::{Model, Step, history_with_compaction, large_history, stage, steps_to};
@@ -31,13 +33,23 @@ async fn fragmented(disk: &TestDisk, steps: &[Step]) -> Member {
     member
 }
 
-/// Defragments, and meanwhile writes and flushes `steps` one by one. Returns the result of the defragmentation and the
-/// number of steps written.
-async fn defragment_beside(
+/// Advances a defragmentation until it syncs its first copy. It then waits until it is polled again.
+async fn run_until_first_sync(disk: &TestDisk, mut defragmenting: Pin<&mut impl Future>) {
+    let _held = HeldSyncs::of(disk);
+    while disk.syncs_held() == 0 {
+        assert!(defragmenting.as_mut().now_or_never().is_none());
+        tokio::task::yield_now().await;
+    }
+}
+
+/// Finishes a defragmentation, and meanwhile writes and flushes `steps` one by one. Returns its result and the number of
+/// steps written.
+async fn write_beside(
+    defragmenting: impl Future<Output = Result<(), Error>>,
     storage: &Storage<TokioRuntime>,
     steps: &[Step],
 ) -> (Result<(), Error>, usize) {
-    let mut defragmenting = pin!(storage.defragment());
+    let mut defragmenting = pin!(defragmenting);
     for (number, step) in steps.iter().enumerate() {
         stage(storage, std::slice::from_ref(step));
         tokio::select! {
@@ -93,10 +105,13 @@ async fn defragmentation_keeps_concurrent_writes_and_removals() {
         let begun = history.len() - 150;
         let disk = TestDisk::new();
         let member = fragmented(&disk, &history[..begun]).await;
-        let (result, staged) = defragment_beside(&member.storage, &history[begun..]).await;
+        let (during_copy, later) = history[begun..].split_at(25 * (seed as usize + 1));
+        let mut defragmenting = pin!(member.storage.defragment());
+        run_until_first_sync(&disk, defragmenting.as_mut()).await;
+        member.commit(during_copy).await;
+        let (result, staged) = write_beside(defragmenting, &member.storage, later).await;
         result.unwrap();
-        assert!(staged > 3, "only {staged} steps were written during the defragmentation");
-        member.commit(&history[begun + staged..]).await;
+        member.commit(&later[staged..]).await;
         let last = history.last().unwrap();
         assert_eq!(Model::of(&member.storage).await, last.after);
         for (revision, row) in &last.after.rows {
@@ -179,12 +194,7 @@ async fn a_finished_copy_is_dropped_if_a_snapshot_has_replaced_its_segments() {
     let (history, disk) = (history_with_compaction(&mut Rng(58), 40), TestDisk::new());
     let member = fragmented(&disk, &history[..30]).await;
     let mut defragmenting = pin!(member.storage.defragment());
-    let held = HeldSyncs::of(&disk);
-    while disk.syncs_held() == 0 {
-        assert!(defragmenting.as_mut().now_or_never().is_none());
-        tokio::task::yield_now().await;
-    }
-    drop(held);
+    run_until_first_sync(&disk, defragmenting.as_mut()).await;
     install(&member.storage, snapshot_of(&history, 5_000).await).await.unwrap();
     defragmenting.await.unwrap();
     member.storage.stop().await;
@@ -201,7 +211,8 @@ fn power_loss_during_defragmentation_leaves_a_consistent_state() {
         if let Some(operation) = lose_power_at {
             disk.lose_power_at(before + operation);
         }
-        let (result, _) = defragment_beside(&member.storage, &history[begun..]).await;
+        let (result, _) =
+            write_beside(member.storage.defragment(), &member.storage, &history[begun..]).await;
         let acknowledged = member.storage.durable().unwrap();
         let operations = disk.operations() - before;
         if result.is_ok() {
@@ -307,6 +318,13 @@ async fn a_cancelled_defragmentation_keeps_the_data_and_can_be_repeated() {
         }
         assert_eq!(Model::of(&member.storage).await, history[299].after);
     }
-    member.storage.defragment().await.unwrap();
+    // A cancelled step keeps its files until its thread has finished it.
+    for _ in 0..6_000 {
+        member.storage.defragment().await.unwrap();
+        if member.is_tidy(&disk) {
+            break;
+        }
+        TokioRuntime::sleep(Duration::from_millis(10)).await;
+    }
     member.assert_tidy(&disk);
 }

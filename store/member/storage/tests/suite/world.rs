@@ -49,13 +49,16 @@ impl Member {
         self.storage.flush().await.unwrap();
     }
 
-    /// Asserts that the disk has no draft and no unused segment.
-    pub(crate) fn assert_tidy(&self, disk: &TestDisk) {
+    /// Whether the disk has no draft and no unused segment.
+    pub(crate) fn is_tidy(&self, disk: &TestDisk) -> bool {
         let (segments, others): (Vec<_>, Vec<_>) =
             disk.names().into_iter().partition(|name| name.ends_with(".seg"));
         let bytes: usize = segments.iter().map(|name| disk.bytes(name).len()).sum();
-        assert_eq!(others, ["state.redb"]);
-        assert!((bytes as u64) < self.storage.size().0, "{segments:?}");
+        others == ["state.redb"] && (bytes as u64) < self.storage.size().0
+    }
+
+    pub(crate) fn assert_tidy(&self, disk: &TestDisk) {
+        assert!(self.is_tidy(disk), "{:?}", disk.names());
     }
 
     /// Asserts that the storage was opened with the state after `step`.

@@ -57,8 +57,8 @@ async fn a_call_ends_at_its_deadline_and_leaves_the_queue_of_its_lock() {
 
     let mut request = Request::new(tokio_stream::pending());
     request.set_timeout(Duration::from_millis(100));
-    let mut watch = client.watch().watch(request).await.unwrap().into_inner();
-    assert_eq!(watch.message().await.unwrap_err().code(), Code::DeadlineExceeded);
+    let watching = async { client.watch().watch(request).await?.into_inner().message().await };
+    assert_eq!(watching.await.unwrap_err().code(), Code::DeadlineExceeded);
 }
 
 #[tokio::test]
