@@ -21,3 +21,12 @@ fn a_fast_and_a_slow_member_do_not_keep_splitting_the_vote() {
     let plan = parse("slow-member", include_str!("../../scripts/one-slow-member.txt")).unwrap();
     assert_eq!(simulate(&plan, 1_075_750_867_401, &Options::default()).findings, []);
 }
+
+/// The slow member commits each entry by itself, so its write waits for those that the others have acknowledged.
+#[test]
+fn a_slow_member_with_little_room_for_pending_changes_counts_as_serving() {
+    let script = "# A slow member.\nmembers 3\nsnapshot-count 500\nelection-timeout 3500ms\nfsync 350ms\n\
+                  slow-members 2\npending-bytes 500\nclients 0\nwatchers 0\nkeys 1\nduration 100ms";
+    let plan = parse("slow-commits", script).unwrap();
+    assert_eq!(simulate(&plan, 613_949_849_865, &Options::default()).findings, []);
+}

@@ -73,7 +73,7 @@ impl Liveness {
             // The client may have to log in again first, which takes as long as a write.
             patience += SERVING_PATIENCE + slack;
         }
-        patience += slack * plan.cluster.sizes.extra_disk_waits();
+        patience += slack * plan.cluster.sizes.extra_disk_waits(plan.cluster.members);
         let settled = self.asked_from + settling_time(&plan.cluster);
         self.world.until(settled.max(self.world.true_time())).await;
         // A member may have stopped after healing, because a stalled disk call returns its injected error only when the
