@@ -34,10 +34,10 @@ pub fn check(history: &History, operations: &Operations<'_>) -> Verdict {
                 if let Some(window) = broken {
                     let text = format!(
                         "{request} by operation {op}, called at {call}, was carried out although \
-                         {:?} was active from {} to {}",
+                         {:?} was active from {} until its answer at {}",
                         window.kind,
                         Seconds(window.from),
-                        Seconds(window.to),
+                        Seconds(end),
                         call = Seconds(call)
                     );
                     findings

@@ -5,7 +5,7 @@ use jepsen_like::observation::{Fact, LogId, Observation, Role, Vote};
 
 use crate::checkers::support::builder::HistoryBuilder;
 
-fn told(facts: &[(MemberId, Fact)]) -> HistoryBuilder {
+pub(super) fn told(facts: &[(MemberId, Fact)]) -> HistoryBuilder {
     facts.iter().zip(1..).fold(HistoryBuilder::default(), |example, ((member, fact), time)| {
         example.event(Event::Observed(Observation { time, member: *member, fact: fact.clone() }))
     })
@@ -19,7 +19,7 @@ fn id(term: u64, index: u64) -> LogId {
     LogId { term, index }
 }
 
-fn leads(term: u64) -> Fact {
+pub(super) fn leads(term: u64) -> Fact {
     Fact::Role { role: Role::Leader, term }
 }
 
@@ -39,7 +39,7 @@ fn durable(term: u64, index: u64) -> Fact {
     Fact::Durable { last: id(term, index) }
 }
 
-fn voted(term: u64, candidate: MemberId) -> Fact {
+pub(super) fn voted(term: u64, candidate: MemberId) -> Fact {
     Fact::Voted { term, candidate }
 }
 
@@ -92,11 +92,6 @@ fn a_correct_raft_history_is_legal() {
         (2, leads(2)),
     ])
     .is_legal();
-}
-
-#[test]
-fn two_leaders_in_a_term_are_reported() {
-    breaks(&[(1, leads(3)), (2, leads(3))], "ELECTION_SAFETY", &["term 3", "member 1"]);
 }
 
 #[test]
@@ -188,13 +183,6 @@ fn a_snapshot_that_goes_back_is_reported() {
 }
 
 #[test]
-fn a_false_durability_claim_is_reported() {
-    let at_risk = Fact::AtRisk { last: id(2, 5), file: "wal-1".to_owned(), from: 1_536 };
-    let words = ["member 1", "index 5 of term 2", "wal-1 from byte 1536"];
-    breaks(&[(1, at_risk), (1, durable(2, 5))], "DURABLE_BYTES", &words);
-}
-
-#[test]
 fn a_read_by_a_leader_that_was_superseded_is_reported() {
     let granted = |term, index| Fact::ReadGranted { last: id(term, index) };
     let old = || (1, committed(2, 5));
@@ -234,23 +222,6 @@ fn a_read_by_a_leader_that_was_superseded_is_reported() {
     // The checker forgets the pending read-index rounds of a member when the member restarts.
     let restart = (1, starts(2, 1, false, 0));
     told(&[(2, committed(3, 6)), begun(), restart, (1, granted(2, 5))]).is_legal();
-}
-
-#[test]
-fn indexes_that_go_back_are_reported() {
-    breaks(&[(1, committed(1, 4)), (1, committed(1, 3))], "MONOTONIC_COMMIT", &["from 4 to 3"]);
-    breaks(
-        &[(1, applied(1, 4, 0)), (1, applied(1, 4, 0))],
-        "MONOTONIC_APPLIED",
-        &["index 4 after index 4"],
-    );
-}
-
-#[test]
-fn logs_that_differ_are_reported() {
-    breaks(&[(1, applied(1, 4, 7)), (2, applied(2, 4, 7))], "LOG_MATCHING", &["index 4", "term 2"]);
-    breaks(&[(1, applied(1, 4, 7)), (2, applied(1, 4, 8))], "STATE_MACHINE_SAFETY", &["index 4"]);
-    breaks(&[(1, committed(1, 4)), (2, committed(2, 4))], "COMMITTED_IMMUTABLE", &["index 4"]);
 }
 
 #[test]
@@ -346,50 +317,6 @@ fn a_committed_entry_may_be_truncated_only_if_a_quorum_of_the_others_holds_a_lat
     };
     truncated(&[2, 3]).is_legal();
     truncated(&[2]).breaks("raft", "COMMITTED_KEPT", &["index 6", "committed index 7"]);
-}
-
-#[test]
-fn a_commit_without_a_durable_quorum_is_reported() {
-    breaks(
-        &[
-            (1, three()),
-            (1, durable(2, 5)),
-            (2, durable(1, 9)),
-            (3, durable(2, 4)),
-            (1, voted(2, 1)),
-            (2, voted(2, 1)),
-            (1, leads(2)),
-            (1, committed(2, 5)),
-        ],
-        "COMMITTED_ON_QUORUM",
-        &["index 5", "on 1 of 3 voters"],
-    );
-}
-
-#[test]
-fn a_joint_membership_needs_both_quorums() {
-    let voters = vec![vec![1, 2, 3], vec![3, 4, 5]];
-    let joint = Fact::Membership { index: 1, voters, learners: vec![] };
-    let mut facts = vec![(1, joint)];
-    facts.extend([1, 3, 4].map(|member| (member, voted(2, 1))));
-    facts.push((1, leads(2)));
-    facts.extend([1, 2, 3].map(|member| (member, durable(2, 5))));
-    facts.extend([4, 5].map(|member| (member, durable(1, 1))));
-    facts.push((1, committed(2, 5)));
-    breaks(&facts, "COMMITTED_ON_QUORUM", &["on 1 of 3 voters"]);
-}
-
-#[test]
-fn a_leader_without_committed_entries_is_reported() {
-    breaks(
-        &[
-            (1, committed(1, 6)),
-            (2, Fact::Appended { from: id(1, 1), last: id(1, 5) }),
-            (2, leads(2)),
-        ],
-        "LEADER_COMPLETENESS",
-        &["ends at index 5", "index 6 as committed in term 1"],
-    );
 }
 
 #[test]

@@ -35,15 +35,6 @@ fn an_acknowledged_write_that_no_read_finds_is_lost() {
 }
 
 #[test]
-fn an_acknowledged_write_that_no_member_applied_is_lost() {
-    begin().event(tap(1, 7, 2, 0)).breaks(
-        "durability",
-        "LOST",
-        &["put(k=2)", "no member went further than revision 2 (index 7)"],
-    );
-}
-
-#[test]
 fn durability_is_inconclusive_if_faults_never_end() {
     let report = HistoryBuilder::default().ok(put("k", "1"), done(2)).check();
     assert!(matches!(report.verdict("durability"), Some(Verdict::Inconclusive { .. })));

@@ -113,13 +113,6 @@ fn an_earlier_or_repeated_leader_is_reported() {
 }
 
 #[test]
-fn a_value_that_nobody_proclaimed_is_noticed() {
-    let (mut tale, [first, ..]) = example();
-    tale.told(1, 0x1, first, "mine");
-    assert_eq!(tale.guarantees(), ["UNREAL"]);
-}
-
-#[test]
 fn only_a_leader_proclaims_a_value_that_its_transaction_deletes() {
     for (leads, expected) in [(true, &[][..]), (false, &["NEVER_LED"])] {
         let (mut tale, key) = (Tale::new(), lock_key(&name(), 0x1));
@@ -136,13 +129,6 @@ fn only_a_leader_proclaims_a_value_that_its_transaction_deletes() {
         tale.enters(0x2, true);
         assert_eq!(tale.guarantees(), expected);
     }
-}
-
-#[test]
-fn a_candidate_that_never_led_is_noticed() {
-    let (mut tale, [.., third]) = example();
-    tale.told(1, 0x3, third, "");
-    assert_eq!(tale.guarantees(), ["NEVER_LED"]);
 }
 
 /// For each guarantee, a history that violates it.

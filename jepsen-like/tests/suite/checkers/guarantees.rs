@@ -86,6 +86,7 @@ fn every_guarantee_has_a_history_that_violates_it() {
 
 #[test]
 fn each_faulty_history_violates_only_its_intended_guarantee() {
+    let mut messages = Vec::new();
     for falsified in falsified() {
         let Falsified { checker, guarantee, .. } = falsified;
         let violations = falsified.violations();
@@ -94,5 +95,7 @@ fn each_faulty_history_violates_only_its_intended_guarantee() {
             meant.unwrap_or_else(|| panic!("not {guarantee} of {checker}: {violations:#?}"));
         let is_alone = violations.len() == 1 && !meant.message.contains("more like it");
         assert_eq!(is_alone, !SEEN_BY_OTHERS.contains(&guarantee), "{checker}: {violations:#?}");
+        messages.push(format!("{checker} {guarantee}: {}", meant.message));
     }
+    insta::assert_snapshot!("messages", messages.join("\n"));
 }

@@ -2,10 +2,12 @@
 
 use jepsen_like::checker::{Options, check};
 use jepsen_like::history::{
-    Applied, Blob, Compare, CompareResult, CompareTarget, Event, Header, History, LeaseChange,
-    LeaseId, LeaseLine, LockRequest, LockResponse, Micros, OpId, PutRequest, PutResponse, Request,
+    Applied, Blob, Compare, CompareResult, CompareTarget, Event, History, LeaseChange, LeaseId,
+    LeaseLine, LockRequest, LockResponse, Micros, OpId, PutRequest, PutResponse, Request,
     RequestOp, Response, ResponseOp, TxnRequest, TxnResponse, lock_key,
 };
+
+use crate::checkers::support::builder::header;
 
 /// A history in which members report the entries that they apply. Each step takes 100 microseconds.
 #[derive(Default)]
@@ -19,10 +21,6 @@ struct Tale {
 
 fn name() -> Blob {
     Blob::from("l")
-}
-
-fn header(revision: i64) -> Header {
-    Header { revision, ..Header::default() }
 }
 
 impl Tale {
@@ -160,20 +158,6 @@ fn granting_a_held_lock_is_a_violation() {
     let found = tale.guarantees();
     assert!(found.contains(&"ANSWER"), "the key is not the oldest: {found:?}");
     assert!(found.contains(&"EXCLUSIVE"), "two owners: {found:?}");
-}
-
-#[test]
-fn a_write_with_an_old_fencing_token_is_a_violation() {
-    let mut tale = Tale::new();
-    let first = tale.wants(7);
-    tale.owns(first, 7);
-    let second = tale.wants(8);
-    tale.gives_back(7);
-    tale.owns(second, 8);
-    tale.writes(8, 3);
-    tale.writes(7, 2);
-    let found = tale.guarantees();
-    assert!(found.contains(&"FENCED"), "an old token after a new one: {found:?}");
 }
 
 #[test]

@@ -1,15 +1,10 @@
 //! Tests that the checker accepts legal membership changes, and finds violations of Raft's invariants during a change.
 
-use jepsen_like::history::{Event, MemberId};
-use jepsen_like::observation::{Fact, LogId, Observation, Role};
+use jepsen_like::history::MemberId;
+use jepsen_like::observation::{Fact, LogId};
 
+use crate::checkers::consensus::{leads, told, voted};
 use crate::checkers::support::builder::HistoryBuilder;
-
-fn told(facts: &[(MemberId, Fact)]) -> HistoryBuilder {
-    facts.iter().zip(1..).fold(HistoryBuilder::default(), |example, ((member, fact), time)| {
-        example.event(Event::Observed(Observation { time, member: *member, fact: fact.clone() }))
-    })
-}
 
 fn id(index: u64) -> LogId {
     LogId { term: 2, index }
@@ -21,14 +16,6 @@ fn durable(index: u64) -> Fact {
 
 fn committed(index: u64) -> Fact {
     Fact::Committed { last: id(index) }
-}
-
-fn leads(term: u64) -> Fact {
-    Fact::Role { role: Role::Leader, term }
-}
-
-fn voted(term: u64, candidate: MemberId) -> Fact {
-    Fact::Voted { term, candidate }
 }
 
 fn configuration(index: u64, voters: &[&[MemberId]], learners: &[MemberId]) -> Fact {
@@ -206,20 +193,6 @@ fn members_without_reports_have_neither_voted_nor_stored_entries() {
 }
 
 #[test]
-fn a_configuration_is_the_same_for_everybody() {
-    let facts = [
-        (1, durable(4)),
-        (2, durable(4)),
-        (1, configuration(4, &[&[1, 2, 3]], &[4])),
-        (1, committed(4)),
-        (2, configuration(4, &[&[1, 2, 3, 4]], &[])),
-        (2, committed(4)),
-    ];
-    let words = ["index 4 is {1 2 3 4}", "{1 2 3} with learners {4} to member 1"];
-    after_three(facts).breaks("raft", "CONFIGURATION_MATCHING", &words);
-}
-
-#[test]
 fn a_change_with_disjoint_quorums_is_reported() {
     let step = |voters: &[&[MemberId]]| {
         let mut facts = each(&[1, 2, 3, 4, 5], &durable(4));
@@ -250,16 +223,6 @@ fn only_a_joint_change_may_precede_the_first_commit_of_a_leader() {
     after_three([deposed, (1, configuration(4, &[&[1, 2]], &[]))]).is_legal();
 }
 
-#[test]
-fn a_removed_member_id_must_not_return() {
-    // The id of a removed member is never used again (contract G65).
-    let mut facts = replaced();
-    facts.push((1, configuration(8, &[&[1, 3, 4]], &[2])));
-    facts.extend(each(&[1, 3, 4], &durable(8)));
-    facts.push((1, committed(8)));
-    after_three(facts).breaks("raft", "NEVER_RETURNS", &["member 2 was removed"]);
-}
-
 /// For each guarantee about membership changes, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, HistoryBuilder)> {
     let differs = [
@@ -272,6 +235,7 @@ pub(crate) fn falsified() -> Vec<(&'static str, HistoryBuilder)> {
     ];
     let mut jump = each(&[1, 2, 4], &durable(4));
     jump.extend([(1, committed(3)), (1, configuration(4, &[&[1, 4, 5]], &[])), (1, committed(4))]);
+    // The id of a removed member is never used again (contract G65).
     let mut returns = replaced();
     returns.push((1, configuration(8, &[&[1, 3, 4]], &[2])));
     returns.extend(each(&[1, 3, 4], &durable(8)));

@@ -53,20 +53,9 @@ fn stays_legal(history: &History) {
     assert!(!proven || verdict == Some(&Verdict::Pass), "{verdict:?}");
 }
 
-/// Pairs each successful response in the history with its request.
-fn answers(history: &mut History) -> Vec<(Request, &mut Response)> {
-    let requests: Vec<(u64, Request)> = history
-        .events
-        .iter()
-        .filter_map(|event| match event {
-            Event::Invoke { op, request, .. } => Some((*op, request.clone())),
-            _ => None,
-        })
-        .collect();
-    let find =
-        |op: u64| requests.iter().find(|(other, _)| *other == op).map(|(_, request)| request);
+pub(super) fn answers(history: &mut History) -> Vec<&mut Response> {
     let answers = history.events.iter_mut().filter_map(|event| match event {
-        Event::Ok { op, response, .. } => Some((find(*op)?.clone(), response)),
+        Event::Ok { response, .. } => Some(response),
         _ => None,
     });
     answers.collect()
@@ -261,7 +250,7 @@ proptest! {
         let mut answers = answers(&mut history);
         let mut kvs: Vec<_> = answers
             .iter_mut()
-            .filter_map(|(_, response)| match response {
+            .filter_map(|response| match response {
                 Response::Range(range) => range.kvs.first_mut(),
                 Response::Put(put) => put.prev_kv.as_mut(),
                 _ => None,
@@ -282,7 +271,7 @@ proptest! {
     fn a_key_missing_at_the_end_is_found(shape in watched_shapes()) {
         let (mut history, _) = generate(shape);
         let mut answers = answers(&mut history);
-        let Some((_, Response::Range(last))) = answers.pop() else { panic!("no final read") };
+        let Some(Response::Range(last)) = answers.pop() else { panic!("no final read") };
         prop_assume!(last.kvs.pop().is_some());
         last.count -= 1;
         prop_assert!(first_violation(&history).is_some());

@@ -37,13 +37,7 @@ fn tiny() -> impl Strategy<Value = History> {
 
 /// Randomly alters at most one response in the history.
 fn disturb(history: &mut History, draw: &mut Draw) {
-    let mut answers: Vec<&mut Response> = history
-        .events
-        .iter_mut()
-        .filter_map(
-            |event| if let Event::Ok { response, .. } = event { Some(response) } else { None },
-        )
-        .collect();
+    let mut answers = super::metamorphic::answers(history);
     let count = answers.len() as u64;
     let chosen = draw.below(count) as usize;
     let by = if draw.one_in(2) { 1 } else { -1 };

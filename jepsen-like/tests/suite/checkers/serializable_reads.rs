@@ -46,24 +46,6 @@ fn an_old_state_is_legal() {
 }
 
 #[test]
-fn a_state_that_never_existed_is_reported() {
-    begin().ok(local_get("k"), found(2, vec![kv("k", "2", [3, 2, 2])])).breaks(
-        CHECKER,
-        "STATE",
-        &["local get(k)", "its own revision 2", "k=1"],
-    );
-}
-
-#[test]
-fn a_session_does_not_go_back() {
-    by_one_client(begin(), [new(), old()]).breaks(
-        CHECKER,
-        "BACKWARDS",
-        &["shows revision 2", "revision 3"],
-    );
-}
-
-#[test]
 fn a_session_may_go_back_after_a_restart() {
     let mut told = by_one_client(begin(), [new()]);
     let fact = Fact::Started { term: 0, vote: None, last_log: LogId::default(), applied: 0 };
@@ -92,11 +74,6 @@ fn before_it_was_applied() -> HistoryBuilder {
     told.answer(op, new());
     let late = told.tick() + 5;
     told.event(tap(late, 2, 3))
-}
-
-#[test]
-fn a_state_before_the_member_applied_it_is_ahead() {
-    before_it_was_applied().breaks(CHECKER, "AHEAD", &["had applied only 2"]);
 }
 
 #[test]

@@ -29,19 +29,6 @@ fn a_read_of_the_newest_write_is_legal() {
 }
 
 #[test]
-fn a_read_older_than_an_acknowledged_write_is_stale() {
-    example()
-        .ok(put("k", "1"), done(2))
-        .ok(put("k", "2"), done(3))
-        .ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 1])]))
-        .breaks(
-            CHECKER,
-            "STALE_READ",
-            &["get(k)", "revision 2", "put(k=2) by operation 2", "revision 3"],
-        );
-}
-
-#[test]
 fn a_read_older_than_a_concurrent_write_is_legal() {
     let mut told = example().ok(put("k", "1"), done(2));
     let write = told.call(put("k", "2"));
@@ -59,23 +46,6 @@ fn a_read_older_than_what_a_watch_had_shown_is_stale() {
         .events(7, 2, vec![put_event(kv("k", "1", [2, 2, 1]))])
         .ok(get("k"), found(1, vec![]))
         .breaks(CHECKER, "STALE_READ", &["get(k)", "watch 7 had shown revision 2"]);
-}
-
-#[test]
-fn a_write_below_an_acknowledged_revision_breaks_real_time() {
-    let mut told = example().ok(put("k", "1"), done(3));
-    let op = told.call(put("k", "2"));
-    told.answer(op, done(2));
-    told.breaks(CHECKER, "REAL_TIME", &["put(k=2)", "made revision 2", "revision 3"]);
-}
-
-#[test]
-fn two_writes_with_one_revision_are_not_unique() {
-    example().ok(put("a", "1"), done(2)).ok(put("b", "2"), done(2)).breaks(
-        CHECKER,
-        "UNIQUE",
-        &["operation 1", "operation 2", "revision 2"],
-    );
 }
 
 #[test]
@@ -134,16 +104,6 @@ fn an_unknown_write_may_never_land() {
         .ok(put("k", "1"), done(2))
         .ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 1])]))
         .is_legal();
-}
-
-#[test]
-fn an_unknown_write_that_lands_twice_is_a_duplicate() {
-    example()
-        .unknown(put("k", "1"))
-        .unknown(put("j", "2"))
-        .ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 1])]))
-        .ok(get("k"), found(3, vec![kv("k", "1", [3, 2, 2])]))
-        .breaks(CHECKER, "DUPLICATE_APPLY", &["put(k=1) by operation 1", "revisions 2 and 3"]);
 }
 
 #[test]

@@ -6,7 +6,8 @@ use jepsen_like::history::{
 };
 
 use crate::checkers::support::builder::{
-    HistoryBuilder, compact, compacted, delete, delete_event, deleted, done, kv, put, put_event,
+    HistoryBuilder, compact, compacted, created, delete, delete_event, deleted, done, kv, put,
+    put_event,
 };
 
 const CHECKER: &str = "watch";
@@ -66,26 +67,6 @@ fn every_event_once_in_order_is_legal() {
 }
 
 #[test]
-fn a_missing_event_is_unreliable() {
-    begin().events(1, 5, vec![a2(), a4()]).breaks(
-        CHECKER,
-        "RELIABLE",
-        &["watch 1", "got the event of a at revision 4", "that of b at revision 3 was due"],
-    );
-}
-
-#[test]
-fn a_missing_first_event_is_not_resumable() {
-    begin().events(1, 5, vec![b3()]).breaks(CHECKER, "RESUMABLE", &["a at revision 2 was due"]);
-    begin()
-        .events(1, 5, vec![a2()])
-        .watch(1, broken())
-        .watch(1, resumed(3))
-        .events(1, 5, vec![a4()])
-        .breaks(CHECKER, "RESUMABLE", &["b at revision 3 was due"]);
-}
-
-#[test]
 fn a_resume_that_steps_over_an_event_is_reported() {
     let resumed_at = |start| {
         begin().events(1, 5, vec![a2()]).watch(1, broken()).watch(1, resumed(start)).events(
@@ -99,21 +80,7 @@ fn a_resume_that_steps_over_an_event_is_reported() {
 }
 
 #[test]
-fn events_out_of_order_are_reported() {
-    begin().events(1, 5, vec![a2()]).events(1, 5, vec![a4()]).events(1, 5, vec![b3()]).breaks(
-        CHECKER,
-        "ORDERED",
-        &["revision 4", "b at revision 3"],
-    );
-}
-
-#[test]
-fn an_event_twice_is_not_unique() {
-    begin().events(1, 5, vec![a2(), b3()]).events(1, 5, vec![b3()]).breaks(
-        CHECKER,
-        "UNIQUE",
-        &["b at revision 3 twice"],
-    );
+fn an_event_again_after_a_resume_is_not_unique() {
     begin()
         .events(1, 5, vec![a2(), b3()])
         .watch(1, broken())
@@ -123,30 +90,10 @@ fn an_event_twice_is_not_unique() {
 }
 
 #[test]
-fn an_event_before_the_start_is_filtered_wrongly() {
-    HistoryBuilder::default()
-        .ok(put("a", "1"), done(2))
-        .watch_all(1, 0, 2)
-        .events(1, 2, vec![a2()])
-        .breaks(CHECKER, "FILTER", &["revision 2", "started at 3"]);
-}
-
-#[test]
 fn an_event_that_is_filtered_out_is_reported() {
     let only = |filter| {
-        HistoryBuilder::default().ok(put("a", "1"), done(2)).watch(
-            1,
-            WatchRecord::Created {
-                key: "a".into(),
-                range_end: "".into(),
-                start_revision: 1,
-                prev_kv: false,
-                progress_notify: false,
-                filters: vec![filter],
-                fragment: false,
-                revision: 2,
-            },
-        )
+        let created = created("a", "", 1, false, vec![filter], 2);
+        HistoryBuilder::default().ok(put("a", "1"), done(2)).watch(1, created)
     };
     only(WatchFilter::NoDelete).events(1, 2, vec![a2()]).is_legal();
     only(WatchFilter::NoPut).events(1, 2, vec![a2()]).breaks(CHECKER, "FILTER", &["does not want"]);
@@ -154,15 +101,6 @@ fn an_event_that_is_filtered_out_is_reported() {
         CHECKER,
         "FILTER",
         &["Put of b at revision 3"],
-    );
-}
-
-#[test]
-fn progress_before_the_events_violates_bookmarkable() {
-    begin().events(1, 5, vec![a2()]).watch(1, progress(3)).breaks(
-        CHECKER,
-        "BOOKMARKABLE",
-        &["progress to revision 3", "b at revision 3"],
     );
 }
 
@@ -225,22 +163,8 @@ fn events_before_the_confirmation_are_reported() {
     );
 }
 
-#[test]
-fn a_second_confirmation_is_reported() {
-    begin().watch_all(1, 0, 5).breaks(CHECKER, "CREATED_FIRST", &["confirmed twice"]);
-}
-
 fn created_with_prev_kv() -> WatchRecord {
-    WatchRecord::Created {
-        key: "a".into(),
-        range_end: "".into(),
-        start_revision: 4,
-        prev_kv: true,
-        progress_notify: false,
-        filters: Vec::new(),
-        fragment: false,
-        revision: 5,
-    }
+    created("a", "", 4, true, Vec::new(), 5)
 }
 
 fn with_prev_kv(prev_kv: Option<jepsen_like::history::KeyValue>) -> HistoryBuilder {
@@ -350,18 +274,8 @@ mod transactions {
     }
 
     #[test]
-    fn a_revision_in_two_answers_is_not_atomic() {
-        in_two_answers().breaks(CHECKER, "ATOMIC", &["a at revision 2", "another answer"]);
-    }
-
-    #[test]
     fn a_revision_without_one_of_its_events_is_unreliable() {
         both().events(1, 2, vec![b()]).breaks(CHECKER, "RELIABLE", &["a at revision 2 is missing"]);
-    }
-
-    #[test]
-    fn the_order_within_a_transaction_is_kept() {
-        in_another_order().breaks(CHECKER, "TXN_ORDER", &["that of b at revision 2"]);
     }
 }
 
@@ -450,17 +364,7 @@ fn an_event_that_compaction_may_remove_can_still_follow_a_progress_notification(
 
 #[test]
 fn progress_may_skip_an_event_removed_by_compaction() {
-    let filters = vec![WatchFilter::NoDelete];
-    let created = WatchRecord::Created {
-        key: "a".into(),
-        range_end: "".into(),
-        start_revision: 2,
-        prev_kv: false,
-        progress_notify: false,
-        filters,
-        fragment: false,
-        revision: 2,
-    };
+    let created = created("a", "", 2, false, vec![WatchFilter::NoDelete], 2);
     put_and_delete()
         .ok(compact(2), compacted(2))
         .watch(2, created.clone())

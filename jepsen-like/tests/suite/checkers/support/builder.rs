@@ -4,8 +4,8 @@ use jepsen_like::checker::{Options, Report, check};
 use jepsen_like::history::{
     Blob, ClientId, CompactRequest, CompactResponse, DeleteRangeRequest, DeleteRangeResponse,
     Event, Header, History, InfoKind, KeyValue, KvEvent, KvEventKind, Micros, OpId, PutRequest,
-    PutResponse, RangeRequest, RangeResponse, RefusalKind, Request, Response, WatchLine,
-    WatchRecord,
+    PutResponse, RangeRequest, RangeResponse, RefusalKind, Request, Response, WatchFilter,
+    WatchLine, WatchRecord,
 };
 
 pub fn put(key: &str, value: &str) -> Request {
@@ -22,6 +22,27 @@ pub fn get_at(key: &str, revision: i64) -> Request {
 
 pub fn local_get(key: &str) -> Request {
     Request::Range(RangeRequest { key: key.into(), serializable: true, ..RangeRequest::default() })
+}
+
+pub fn created(
+    key: &str,
+    range_end: &str,
+    start_revision: i64,
+    prev_kv: bool,
+    filters: Vec<WatchFilter>,
+    revision: i64,
+) -> WatchRecord {
+    let (key, range_end, progress_notify, fragment) = (key.into(), range_end.into(), false, false);
+    WatchRecord::Created {
+        key,
+        range_end,
+        start_revision,
+        prev_kv,
+        progress_notify,
+        filters,
+        fragment,
+        revision,
+    }
 }
 
 pub fn get_all() -> Request {
@@ -139,20 +160,7 @@ impl HistoryBuilder {
 
     /// Creates a watch on all keys.
     pub fn watch_all(self, watch: u64, start_revision: i64, revision: i64) -> Self {
-        let zero = Blob::from(vec![0]);
-        self.watch(
-            watch,
-            WatchRecord::Created {
-                key: zero.clone(),
-                range_end: zero,
-                start_revision,
-                prev_kv: false,
-                progress_notify: false,
-                filters: Vec::new(),
-                fragment: false,
-                revision,
-            },
-        )
+        self.watch(watch, created("\0", "\0", start_revision, false, Vec::new(), revision))
     }
 
     pub fn events(self, watch: u64, revision: i64, events: Vec<KvEvent>) -> Self {
