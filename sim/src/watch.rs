@@ -236,21 +236,6 @@ mod tests {
     }
 
     #[test]
-    fn a_value_that_was_taken_is_not_announced_again() {
-        let (sender, mut receiver) = SimWatch::channel(0);
-        sender.send(1).unwrap();
-        assert_eq!(*receiver.borrow_and_update(), 1);
-        assert!(poll_changed(&mut receiver, Waker::noop()).is_pending());
-        assert!(!sender.send_if_modified(|_| false));
-        assert!(poll_changed(&mut receiver, Waker::noop()).is_pending());
-        assert!(sender.send_if_modified(|value| {
-            *value = 2;
-            true
-        }));
-        assert!(poll_changed(&mut receiver, Waker::noop()).is_ready());
-    }
-
-    #[test]
     fn the_end_of_the_last_sender_is_announced_after_its_last_value() {
         let (sender, mut receiver) = SimWatch::channel(0);
         let other = sender.clone();

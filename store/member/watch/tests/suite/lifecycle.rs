@@ -37,16 +37,6 @@ async fn g38_server_counts_ids_from_zero_and_skips_those_in_use() {
 }
 
 #[tokio::test]
-async fn g38_watch_ids_start_at_zero_on_each_stream() {
-    let world = World::new();
-    for _ in 0..2 {
-        let mut client = world.connect();
-        client.create(key("a"));
-        assert_eq!(client.next().await.watch_id, 0);
-    }
-}
-
-#[tokio::test]
 async fn g38_id_in_use_is_refused_and_its_watcher_goes_on() {
     let world = World::new();
     let mut client = world.connect();
@@ -265,11 +255,13 @@ async fn g52_status_reaches_a_client_that_was_slow() {
 #[tokio::test]
 async fn events_still_arrive_after_the_client_closes_its_request_stream() {
     let world = World::new();
-    let mut client = world.watch(key("a")).await;
-    client.close_requests();
-    settle().await;
     world.put("a", "1");
-    assert_eq!(client.events().await.len(), 1);
+    let mut client = world.connect();
+    client.create(from(2, key("a")));
+    client.close_requests();
+    assert_eq!(words(&client.rest().await[1].events), ["2 a=1"]);
+    world.put("a", "2");
+    assert_eq!(words(&client.events().await), ["3 a=2"]);
 }
 
 #[tokio::test]

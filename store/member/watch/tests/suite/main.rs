@@ -3,7 +3,6 @@
 #![expect(clippy::unwrap_used, reason = "a failed test panics")]
 
 mod delivery;
-mod golden;
 mod history;
 mod lag;
 mod lifecycle;

@@ -172,14 +172,7 @@ pub(crate) struct Client {
 
 impl Client {
     fn send(&self, request: RequestUnion) {
-        self.send_request(WatchRequest { request_union: Some(request) });
-    }
-
-    pub(crate) fn send_nothing(&self) {
-        self.send_request(WatchRequest { request_union: None });
-    }
-
-    fn send_request(&self, request: WatchRequest) {
+        let request = WatchRequest { request_union: Some(request) };
         let requests = self.requests.as_ref().expect("the request stream is open");
         // Sending fails if the server has ended the stream. Ignore that; tests check the stream's final status instead.
         let _ = requests.send(Ok(request));
