@@ -1,10 +1,10 @@
 //! Calls any method with encoded messages.
 
-use bytes::{Buf, BufMut, Bytes};
+use bytes::Bytes;
+use detcd_api::Verbatim;
 use futures_util::{FutureExt, Stream, stream};
 use prost_reflect::MethodDescriptor;
 use tonic::client::Grpc;
-use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::metadata::MetadataValue;
 use tonic::{Request, Status, Streaming};
 
@@ -49,40 +49,4 @@ pub(super) async fn open(
         Ok(client.streaming(request, path, Verbatim).await?.into_inner())
     };
     opening.boxed().await
-}
-
-struct Verbatim;
-
-impl Codec for Verbatim {
-    type Encode = Bytes;
-    type Decode = Bytes;
-    type Encoder = Self;
-    type Decoder = Self;
-
-    fn encoder(&mut self) -> Self {
-        Self
-    }
-
-    fn decoder(&mut self) -> Self {
-        Self
-    }
-}
-
-impl Encoder for Verbatim {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn encode(&mut self, message: Bytes, out: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        out.put(message);
-        Ok(())
-    }
-}
-
-impl Decoder for Verbatim {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn decode(&mut self, message: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
-        Ok(Some(message.copy_to_bytes(message.remaining())))
-    }
 }

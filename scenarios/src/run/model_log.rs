@@ -8,9 +8,9 @@ use detcd_node::observer::Observation;
 use jepsen_like::calls::{Entry, Log, PASSWORDS, Position, Prediction, Timeline};
 use jepsen_like::model::{Command, Requester, Store};
 use prost::Message;
+use reports::micros;
 use sim::cluster::PROXY;
 
-use super::checks::judge::micros;
 use super::cluster::members::Members;
 use super::shared::Shared;
 

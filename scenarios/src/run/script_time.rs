@@ -4,11 +4,11 @@
 
 use std::time::Duration;
 
+use reports::micros;
 use sim::World;
 use sim::trace::Origin;
 
 use super::checks::findings::seconds;
-use super::checks::judge::micros;
 use super::phases::Ran;
 
 /// Formats a true time for the message of a finding.

@@ -13,9 +13,7 @@ mod table_events;
 mod timeline;
 pub(super) mod turning_point;
 
-use std::time::Duration;
-
-use reports::{Diagnostics, Ledger, Section, TableAt, Timeline, Verdict, When};
+use reports::{Diagnostics, Ledger, Section, TableAt, Timeline, Verdict, When, micros};
 
 use super::fault_assumptions;
 use super::single_run::profile;
@@ -59,10 +57,6 @@ fn sections(ran: &Ran, judged: &Judged) -> Vec<Section> {
     let when = when.unwrap_or(When::at(micros(ran.simulated)));
     let forwarded = forwarded_requests::of(&ran.history, &judged.witnesses, when.noticed_us);
     member_details::of(ran, judged, when).into_iter().chain(forwarded).collect()
-}
-
-fn micros(time: Duration) -> u64 {
-    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

@@ -6,11 +6,11 @@ use detcd_node::observer::Observation;
 use jepsen_like::calls::{self, Caller, Calls, Limits, Options};
 use jepsen_like::history::Micros;
 use jepsen_like::workload::World;
+use reports::micros;
 use sim::cluster::{CERTIFICATE_USER, Record};
 
 use crate::plan::{Actor, ClusterPlan, Plan, RequestNumber};
 use crate::run::checks::findings::{DETAILS, Findings};
-use crate::run::checks::judge::micros;
 use crate::run::cluster::config::token_ttl;
 use crate::run::cluster::members::Members;
 use crate::run::model_log::ModelLog;

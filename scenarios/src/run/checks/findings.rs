@@ -6,10 +6,9 @@ use std::time::Duration;
 use jepsen_like::checker::Violation;
 use jepsen_like::finding;
 use jepsen_like::history::{Event, History};
-use reports::{Finding, When};
+use reports::{Finding, When, micros};
 use sim::World;
 
-use super::judge::micros;
 use super::properties::rule_of;
 
 /// In a message, introduces the details that differ between two runs with the same bug.

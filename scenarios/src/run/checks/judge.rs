@@ -7,7 +7,7 @@ use jepsen_like::checker::strict_serializability::count;
 use jepsen_like::checker::{self, Clocks, Report, Violation};
 use jepsen_like::finding;
 use jepsen_like::history::{Event, Micros, OpId};
-use reports::{Finding, Verdict};
+use reports::{Finding, Verdict, micros};
 
 use crate::plan::Plan;
 use crate::run::Ran;
@@ -126,10 +126,6 @@ fn reached(ran: &Ran, report: &Report) -> Reached {
         }
     }
     reached
-}
-
-pub(crate) fn micros(time: Duration) -> Micros {
-    Micros::try_from(time.as_micros()).unwrap_or(Micros::MAX)
 }
 
 /// The reasons why a run without violations is inconclusive.

@@ -7,12 +7,12 @@ use detcd_backup_policy::changes::{Moment, Time};
 use futures_util::FutureExt;
 use futures_util::future::select;
 use openraft_rt::AsyncRuntime;
+use reports::micros;
 use sim::SimRuntime;
 use sim::random::Stream;
 
 use super::change_site::SimulatedSite;
 use super::findings::{Findings, seconds};
-use super::judge::micros;
 use super::restored_moments;
 use crate::dice::Dice;
 use crate::run::model_log::ModelLog;

@@ -1,17 +1,16 @@
 //! Converts reports of members to events of a history.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
-
 use detcd_node::observer::Observation;
-use jepsen_like::history::{Applied, Event, LeaseLine, MemberId, Micros};
+use jepsen_like::history::{Applied, Event, LeaseLine, MemberId};
 use jepsen_like::model::Store;
 use jepsen_like::observation::{self, Fact, LogId, Role, Vote};
+use std::collections::BTreeMap;
 
 use super::attribution;
 use crate::run::faults::fault_log::FaultRecord;
 use crate::run::model_log::{Passwords, decode};
 use crate::workload::{automatic_compaction, lease_change};
+use reports::micros;
 use sim::cluster::{DiskFinding, Record};
 
 /// Returns all events sorted by time. At equal times, events of members come before events of clients.
@@ -227,12 +226,10 @@ fn state(record: &Record) -> Option<Event> {
     Some(Event::Applied(Applied { time, member, index, term, revision, digest, op: None }))
 }
 
-fn micros(time: Duration) -> Micros {
-    u64::try_from(time.as_micros()).expect("the simulated time fits in 64 bits")
-}
-
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use bytes::Bytes;
     use detcd_node::wal::DurableEnd;
 

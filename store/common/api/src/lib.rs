@@ -23,6 +23,7 @@ mod error;
 mod generated;
 mod grouping;
 mod requests;
+mod verbatim;
 
 /// The encoded `FileDescriptorSet` of all `.proto` files, without comments.
 pub const DESCRIPTORS: &[u8] = include_bytes!("generated/descriptors.bin");
@@ -36,3 +37,4 @@ pub use self::generated::{
     walpb,
 };
 pub use self::grouping::Grouping;
+pub use self::verbatim::Verbatim;

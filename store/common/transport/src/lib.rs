@@ -27,9 +27,10 @@ mod reply_stream;
 mod server;
 mod streams;
 mod unary;
-mod verbatim;
 mod write_buffer;
 mod write_timeout;
+
+pub use detcd_api::Verbatim;
 
 pub use self::call::{is_call, refuse};
 pub use self::client::{
@@ -45,4 +46,3 @@ pub use self::methods::{MessageLimits, Methods};
 pub use self::read_ahead::read_ahead;
 pub use self::reply::{Reply, SeveralParts, exceeds_budget, lacks_memory};
 pub use self::server::{Server, ServerOptions};
-pub use self::verbatim::Verbatim;
