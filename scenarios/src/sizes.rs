@@ -38,14 +38,11 @@ impl Sizes {
     }
 
     /// How many more times a write may wait for a busy disk than with the default sizes.
-    ///
-    /// With little room for pending changes, a member commits each entry by itself. Its write then also waits for the
-    /// writes that the other `members` have just acknowledged without it.
-    pub(crate) fn extra_disk_waits(&self, members: usize) -> u32 {
+    pub(crate) fn extra_disk_waits(&self) -> u32 {
         let starts_segment = self.segment_bytes.is_some_and(|bytes| bytes <= SMALL_SEGMENT_BYTES);
         let reads_log = self.cache_bytes.is_some();
-        let commits = if self.pending_bytes.is_some() { members as u32 } else { 0 };
-        u32::from(starts_segment) + u32::from(reads_log) + commits
+        let awaits_commit = self.pending_bytes.is_some();
+        [starts_segment, reads_log, awaits_commit].into_iter().map(u32::from).sum()
     }
 
     pub(crate) fn apply(&self, config: &mut Config) {

@@ -429,8 +429,7 @@ impl Run {
     fn liveness(&self, session: Session, operator: Option<Operator>) -> Liveness {
         let cluster = &self.plan.cluster;
         Liveness {
-            patience: ATTEMPT
-                + cluster.speeds.disk_waits(cluster.sizes.extra_disk_waits(cluster.members)),
+            patience: ATTEMPT + cluster.speeds.disk_waits(cluster.sizes.extra_disk_waits()),
             world: self.world.clone(),
             members: self.members.clone(),
             changes: self.changes.clone(),

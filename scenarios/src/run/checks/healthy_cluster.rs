@@ -24,6 +24,8 @@ const SETTLING: u32 = 5;
 const CALM: u32 = 5;
 /// The pause between two writes.
 const PACE: Duration = Duration::from_millis(100);
+/// With little room for pending changes, each entry gets its own sync of the log, and a commit with two more.
+const SYNCS_PER_ENTRY: u32 = 3;
 
 /// How long elections may continue after the first election or the last fault. Competing candidates may need several
 /// rounds.
@@ -73,7 +75,12 @@ impl Liveness {
             // The client may have to log in again first, which takes as long as a write.
             patience += SERVING_PATIENCE + slack;
         }
-        patience += slack * plan.cluster.sizes.extra_disk_waits(plan.cluster.members);
+        patience += slack * plan.cluster.sizes.extra_disk_waits();
+        if plan.cluster.sizes.pending_bytes.is_some() {
+            // A slow member must first store each write that another member has just acknowledged.
+            let others = self.members.serving().len().saturating_sub(1) as u32;
+            patience += plan.cluster.speeds.syncs(SYNCS_PER_ENTRY * others);
+        }
         let settled = self.asked_from + settling_time(&plan.cluster);
         self.world.until(settled.max(self.world.true_time())).await;
         // A member may have stopped after healing, because a stalled disk call returns its injected error only when the

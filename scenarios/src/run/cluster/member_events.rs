@@ -1,17 +1,18 @@
 //! Converts reports of members to events of a history.
 
+use std::collections::BTreeMap;
+
 use detcd_node::observer::Observation;
 use jepsen_like::history::{Applied, Event, LeaseLine, MemberId};
 use jepsen_like::model::Store;
 use jepsen_like::observation::{self, Fact, LogId, Role, Vote};
-use std::collections::BTreeMap;
+use reports::micros;
+use sim::cluster::{DiskFinding, Record};
 
 use super::attribution;
 use crate::run::faults::fault_log::FaultRecord;
 use crate::run::model_log::{Passwords, decode};
 use crate::workload::{automatic_compaction, lease_change};
-use reports::micros;
-use sim::cluster::{DiskFinding, Record};
 
 /// Returns all events sorted by time. At equal times, events of members come before events of clients.
 pub(crate) fn merge(

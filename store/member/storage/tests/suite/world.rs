@@ -49,16 +49,13 @@ impl Member {
         self.storage.flush().await.unwrap();
     }
 
-    /// Whether the disk has no draft and no unused segment.
-    pub(crate) fn is_tidy(&self, disk: &TestDisk) -> bool {
+    /// Asserts that the disk has no draft and no unused segment.
+    pub(crate) fn assert_tidy(&self, disk: &TestDisk) {
         let (segments, others): (Vec<_>, Vec<_>) =
             disk.names().into_iter().partition(|name| name.ends_with(".seg"));
         let bytes: usize = segments.iter().map(|name| disk.bytes(name).len()).sum();
-        others == ["state.redb"] && (bytes as u64) < self.storage.size().0
-    }
-
-    pub(crate) fn assert_tidy(&self, disk: &TestDisk) {
-        assert!(self.is_tidy(disk), "{:?}", disk.names());
+        assert_eq!(others, ["state.redb"]);
+        assert!((bytes as u64) < self.storage.size().0, "{segments:?}");
     }
 
     /// Asserts that the storage was opened with the state after `step`.
