@@ -303,7 +303,11 @@ mod tests {
         while attempts.load(Ordering::Relaxed) < 5 {
             let step = TokioRuntime::timeout(Duration::from_millis(1), &mut accepting);
             step.await.expect_err("the listener keeps running");
+            assert!(begin.elapsed() < Duration::from_secs(60), "the listener does not try again");
         }
         assert!(begin.elapsed() >= Duration::from_millis(5 + 10 + 20 + 40));
+        let mut pause = Pause::default();
+        let pauses = [(); 10].map(|()| pause.next().as_millis());
+        assert_eq!(pauses, [5, 10, 20, 40, 80, 160, 320, 640, 1_000, 1_000]);
     }
 }

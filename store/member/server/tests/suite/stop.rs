@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 async fn start(disk: &TestDisk) -> Member {
     let mut config = detcd_embed::on_free_ports();
-    // The test takes a sync for a write to the log, so the database must not commit.
+    // The test assumes that a held sync is the log's, so the database must not commit.
     config.flush_interval = 10 * PATIENCE;
     detcd_embed::start_on(config, Arc::new(disk.clone())).await.unwrap()
 }

@@ -1,7 +1,6 @@
 //! Tests that a defragmentation returns free space while the storage stays in use (G73).
 
 use std::pin::{Pin, pin};
-use std::time::Duration;
 
 use detcd_machine::{Change, Revision};
 use detcd_runtime::tokio::TokioRuntime;
@@ -10,7 +9,7 @@ use detcd_testing::disk::{HeldSyncs, TestDisk};
 use detcd_testing::rng::Rng;
 use detcd_testing::task::run;
 use futures_util::FutureExt;
-use openraft_rt::AsyncRuntime;
+use tokio::runtime::Builder;
 
 use super::install::{install, snapshot_of};
 use super::model::{Model, Step, history_with_compaction, large_history, stage, steps_to};
@@ -33,7 +32,7 @@ async fn fragmented(disk: &TestDisk, steps: &[Step]) -> Member {
     member
 }
 
-/// Advances a defragmentation until it syncs its first copy. It then waits until it is polled again.
+/// Advances a defragmentation until it syncs its first copy. The copy replaces its segments only at a later poll.
 async fn run_until_first_sync(disk: &TestDisk, mut defragmenting: Pin<&mut impl Future>) {
     let _held = HeldSyncs::of(disk);
     while disk.syncs_held() == 0 {
@@ -302,29 +301,26 @@ fn a_failed_sync_during_defragmentation_is_fatal_but_loses_no_data() {
     assert!(failed > 3, "{failed}");
 }
 
-#[tokio::test]
-async fn a_cancelled_defragmentation_keeps_the_data_and_can_be_repeated() {
-    let mut history = large_history(&mut Rng(57), 300);
-    super::model::compact(&mut history, &mut Rng(57), 250);
-    let disk = TestDisk::new();
-    let member = fragmented(&disk, &history).await;
-    for polls in 0..8 {
-        {
-            let mut attempt = pin!(member.storage.defragment());
-            for _ in 0..polls {
-                let flushed = member.storage.flush();
-                tokio::select! { biased; _ = &mut attempt => break, _ = flushed => {} }
+#[test]
+fn a_cancelled_defragmentation_keeps_the_data_and_can_be_repeated() {
+    // A cancelled step keeps its files until it has finished. On a single thread, it finishes before the next step.
+    let runtime = Builder::new_current_thread().enable_time().max_blocking_threads(1).build();
+    runtime.unwrap().block_on(async {
+        let mut history = large_history(&mut Rng(57), 300);
+        super::model::compact(&mut history, &mut Rng(57), 250);
+        let disk = TestDisk::new();
+        let member = fragmented(&disk, &history).await;
+        for polls in 0..8 {
+            {
+                let mut attempt = pin!(member.storage.defragment());
+                for _ in 0..polls {
+                    let flushed = member.storage.flush();
+                    tokio::select! { biased; _ = &mut attempt => break, _ = flushed => {} }
+                }
             }
+            assert_eq!(Model::of(&member.storage).await, history[299].after);
         }
-        assert_eq!(Model::of(&member.storage).await, history[299].after);
-    }
-    // A cancelled step keeps its files until its thread has finished it.
-    for _ in 0..6_000 {
         member.storage.defragment().await.unwrap();
-        if member.is_tidy(&disk) {
-            break;
-        }
-        TokioRuntime::sleep(Duration::from_millis(10)).await;
-    }
-    member.assert_tidy(&disk);
+        member.assert_tidy(&disk);
+    });
 }
