@@ -61,6 +61,8 @@ fn sections(ran: &Ran, judged: &Judged) -> Vec<Section> {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use jepsen_like::history::{Event, LeaseChange, Outcome, Request};
 
     use super::*;
