@@ -64,6 +64,11 @@ pub(super) async fn read(client: &Api, range: RangeRequest) {
     client.kv().range(range).await.unwrap();
 }
 
+pub(super) async fn read_in_chunks(client: &Api, range: RangeRequest) {
+    let mut chunks = client.kv().range_stream(range).await.unwrap().into_inner();
+    while chunks.message().await.unwrap().is_some() {}
+}
+
 pub(super) async fn txn(client: &Api, success: Vec<RequestOp>) {
     client.kv().txn(TxnRequest { success, ..Default::default() }).await.unwrap();
 }

@@ -36,6 +36,7 @@ pub(super) async fn reads(bed: &Testbed) {
     bed.task("warm-gets", gets(client, 300..316)).await;
     bed.task("cold-list", read(client, all())).await;
     bed.task("gets-after-list", gets(client, 300..316)).await;
+    bed.task("old-stream", read_in_chunks(client, keys_at(13))).await;
 }
 
 async fn ranges_and_transactions(bed: &Testbed, client: &Api) {

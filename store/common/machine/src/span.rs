@@ -24,6 +24,14 @@ impl Span {
         Self { start: Bytes::new(), end: None }
     }
 
+    /// A copy that does not keep the buffer of a request alive.
+    pub(crate) fn detached(&self) -> Self {
+        Self {
+            start: Bytes::copy_from_slice(&self.start),
+            end: self.end().map(Bytes::copy_from_slice),
+        }
+    }
+
     pub(crate) fn start(&self) -> &[u8] {
         &self.start
     }

@@ -7,6 +7,7 @@ mod bulk_load;
 mod growth;
 mod history;
 mod node;
+mod page_counts;
 mod puts;
 mod recent_changes;
 mod sorted_keys;
@@ -20,6 +21,7 @@ pub(crate) use bulk_load::BulkLoad;
 pub(crate) use history::{History, Seen};
 pub(crate) use tree::{Direction, Keys};
 
+use self::page_counts::PageCounts;
 use self::recent_changes::Recent;
 use self::tree::{Tree, Visitor};
 use crate::row::Revision;
@@ -35,13 +37,20 @@ pub(crate) struct Index {
     /// The number of revisions of all keys.
     rows: usize,
     recent: Recent,
+    page_counts: PageCounts,
     /// Main revision of the newest change.
     newest: i64,
 }
 
 impl Index {
     pub(crate) fn new(revision: i64) -> Self {
-        Self { tree: Tree::new(), rows: 0, recent: Recent::since(revision), newest: revision }
+        Self {
+            tree: Tree::new(),
+            rows: 0,
+            recent: Recent::since(revision),
+            page_counts: PageCounts::default(),
+            newest: revision,
+        }
     }
 
     pub(crate) fn loaded(revision: i64, keys: BulkLoad<History>) -> Self {
@@ -99,6 +108,10 @@ impl Index {
         Some(i64::try_from(self.count(span)).expect("a count fits in i64") - growth)
     }
 
+    pub(crate) fn page_counts(&self) -> &PageCounts {
+        &self.page_counts
+    }
+
     /// Calls `visit` for the keys in `span`, in order, until `visit` returns `Break`.
     pub(crate) fn walk<'a>(
         &'a self,
@@ -153,6 +166,7 @@ impl Index {
         keys_max: usize,
     ) -> (Vec<Revision>, Option<Span>) {
         self.recent.compact(bound);
+        self.page_counts.compact(bound);
         let mut looked_at = 0;
         let mut removed = Vec::new();
         let mut emptied: Vec<Box<[u8]>> = Vec::new();

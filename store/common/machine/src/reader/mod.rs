@@ -51,6 +51,8 @@ pub struct RangeReader {
     /// match the request's revision filters.
     met: i64,
     passed: usize,
+    /// Set for a page in key order that the index cannot count. Boxed, because such reads are rare.
+    page: Option<Box<Page>>,
     /// Selected key-values whose rows are not requested yet.
     picks: VecDeque<Pick>,
     /// The result so far; `None` for a row that is requested but not yet accepted.
@@ -58,6 +60,13 @@ pub struct RangeReader {
     /// Positions in `slots` of the requested rows.
     awaited: Vec<usize>,
     copied_key_bytes: usize,
+}
+
+#[derive(Debug, Clone)]
+struct Page {
+    span: Span,
+    /// Once the page is full: the part of `span` that follows it, and the number of keys before that part.
+    rest: Option<(Span, i64)>,
 }
 
 #[derive(Debug)]
@@ -70,7 +79,13 @@ struct Pick {
 impl RangeReader {
     pub fn new(machine: &Machine, range: &Range) -> Result<Self, Rejection> {
         let pinned = machine.readable(range.revision)?;
-        Ok(Self::pinned_at(machine.index(), pinned, range))
+        let mut reader = Self::pinned_at(machine.index(), pinned, range);
+        if reader.count.is_none() && reader.request.is_page() && !range.range_end.is_empty() {
+            let span = Span::new(&range.key, &range.range_end);
+            reader.count = machine.index().page_counts().get(pinned, &span);
+            reader.page = Some(Box::new(Page { span, rest: None }));
+        }
+        Ok(reader)
     }
 
     pub(crate) fn pinned_at(index: &Index, pinned: i64, range: &Range) -> Self {
@@ -87,6 +102,7 @@ impl RangeReader {
             count,
             met: 0,
             passed: 0,
+            page: None,
             picks: VecDeque::new(),
             slots: Vec::new(),
             awaited: Vec::new(),
@@ -114,7 +130,7 @@ impl RangeReader {
         let (mut request, unwalked) = (self.request, self.unwalked.clone());
         request.keys_only = false;
         let (picks, slots, awaited) = Default::default();
-        Self { request, unwalked, picks, slots, awaited, ..*self }
+        Self { request, unwalked, page: self.page.clone(), picks, slots, awaited, ..*self }
     }
 
     /// The pinned revision. Compaction must keep the rows that are visible at this revision until the reader has
@@ -139,6 +155,7 @@ impl RangeReader {
             self.unwalked = self.walk(index, span, keys_max);
             if self.unwalked.is_none() {
                 self.order_picks();
+                self.count_next_page(index);
             }
         }
         let wanted = if self.unwalked.is_none() || !self.request.is_sorted_by_index() {
@@ -195,9 +212,11 @@ impl RangeReader {
     #[must_use]
     pub fn totals(&self) -> RangeOutcome {
         assert!(self.is_done(), "the range at {} is not read to its end", self.pinned);
-        let more =
-            !self.request.count_only && self.request.limit.is_some_and(|limit| self.passed > limit);
-        RangeOutcome { kvs: Vec::new(), more, count: self.count.unwrap_or(self.met) }
+        RangeOutcome {
+            kvs: Vec::new(),
+            more: self.has_more(),
+            count: self.count.unwrap_or(self.met),
+        }
     }
 
     /// The number of keys that take memory in the reader.
@@ -258,6 +277,9 @@ impl RangeReader {
         };
         if self.passed <= picks_max {
             self.pick(key, seen);
+            if let Some(page) = self.page.as_mut().filter(|_| self.passed == picks_max) {
+                page.rest = Some((self.request.behind(page.span.clone(), key), self.met));
+            }
             return false;
         }
         // This key exceeds the limit, so the response will have `more` set. Stop scanning if the total `count` is
@@ -270,6 +292,18 @@ impl RangeReader {
         let is_known = self.request.drops_values_early() && seen.lease.is_some();
         let bare_key = is_known.then(|| Bytes::copy_from_slice(key));
         self.picks.push_back(Pick { seen, bare_key });
+    }
+
+    /// Leaves the number of keys after this page for the reader of the next one.
+    fn count_next_page(&mut self, index: &Index) {
+        let Some(page) = self.page.take() else { return };
+        let count = self.count.unwrap_or(self.met);
+        let rest = page.rest.filter(|_| self.has_more()).map(|(span, met)| (span, count - met));
+        index.page_counts().advance(self.pinned, (page.span, count), rest);
+    }
+
+    fn has_more(&self) -> bool {
+        !self.request.count_only && self.request.limit.is_some_and(|limit| self.passed > limit)
     }
 
     /// Sorts the selected keys and applies the limit, if the sort target is a field that the index stores.

@@ -73,6 +73,11 @@ impl Request {
         }
     }
 
+    /// Whether a further request can continue after the last key of the result.
+    pub(super) fn is_page(&self) -> bool {
+        self.target == SortTarget::Key && self.limit.is_some() && !self.count_only
+    }
+
     /// The direction in which the index is scanned. Only a descending sort by key walks backwards. In every other
     /// order, keys with equal sort values stay in ascending key order.
     pub(super) fn direction(&self) -> Direction {
