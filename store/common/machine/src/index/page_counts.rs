@@ -11,6 +11,9 @@ use crate::span::Span;
 /// The memory of all counts. The newest list is kept even if its keys are longer.
 const BYTES_MAX: usize = 64 << 10;
 
+const LATEST: usize = 0;
+const NEXT: usize = 1;
+
 #[derive(Debug)]
 struct List {
     revision: i64,
@@ -31,7 +34,11 @@ impl PageCounts {
     /// Records that a page of `span` was read. `rest` is the part that follows it, unless it was the last page.
     pub(crate) fn advance(&self, revision: i64, span: (Span, i64), rest: Option<(Span, i64)>) {
         let mut lists = self.lock();
-        if let Some(at) = lists.iter().position(|list| list.count(revision, &span.0).is_some()) {
+        let find = |page: usize| {
+            lists.iter().position(|list| list.revision == revision && list.counts[page].0 == span.0)
+        };
+        // If this page was read before, the list that awaits it may belong to a slower client.
+        if let (None, Some(at)) = (find(LATEST), find(NEXT)) {
             lists.remove(at);
         }
         let Some(rest) = rest else { return };
@@ -67,7 +74,10 @@ impl List {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
+    use crate::index::Index;
 
     fn rest(key_bytes: usize) -> Span {
         Span::all().after(&vec![b'k'; key_bytes])
@@ -87,11 +97,30 @@ mod tests {
 
     #[test]
     fn a_compaction_frees_the_counts_before_its_revision() {
-        let counts = PageCounts::default();
+        let mut index = Index::new(3);
         for revision in [2, 3] {
-            counts.advance(revision, (Span::all(), 9), Some((rest(1), 7)));
+            index.page_counts().advance(revision, (Span::all(), 9), Some((rest(1), 7)));
         }
-        counts.compact(3);
-        assert_eq!([2, 3].map(|revision| counts.get(revision, &rest(1))), [None, Some(7)]);
+        index.compact(Span::all(), 3, 1);
+        let kept = [2, 3].map(|revision| index.page_counts().get(revision, &rest(1)));
+        assert_eq!(kept, [None, Some(7)]);
+    }
+
+    proptest! {
+        #[test]
+        fn equal_lists_need_at_most_one_walk_each_in_any_order(
+            turns in proptest::collection::vec((0..3usize, 1..3), 100),
+        ) {
+            let (counts, mut pages, mut walks) = (PageCounts::default(), [0; 3], 0);
+            for (client, reads) in turns {
+                let page = pages[client];
+                pages[client] += 1;
+                for _ in 0..reads {
+                    walks += usize::from(counts.get(1, &rest(page)).is_none());
+                    counts.advance(1, (rest(page), 9), Some((rest(page + 1), 7)));
+                }
+            }
+            prop_assert!(walks <= pages.len(), "{walks} walks");
+        }
     }
 }
