@@ -108,6 +108,8 @@ fn scripts_that_have_found_bugs_pass() {
         (include_str!("accidents/reply-of-lost-entry.txt"), 1_305_472),
         (include_str!("accidents/purged-evidence.txt"), 1_700_596),
         (include_str!("accidents/lagging-third-member.txt"), 919_781_030_550),
+        (include_str!("accidents/unseen-conflict.txt"), 17),
+        (include_str!("accidents/slow-blamed-member.txt"), 51),
     ] {
         assert_passes(&parse("test", script).unwrap(), seed);
     }

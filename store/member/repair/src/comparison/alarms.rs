@@ -16,8 +16,8 @@ use crate::divergence::alarm_for;
 
 /// The alarm stops all writes, so a majority first gets this many election timeouts to settle the dispute.
 const RAISE_AFTER: u32 = 2;
-/// A member that is not fenced ends its own alarm for this many election timeouts after a conflict, because the leader
-/// may raise it late. etcd's checks may also blame the member that turns out to be right.
+/// A conflict explains the alarms of this many election timeouts after it, because the leader may raise one late.
+/// etcd's checks may also blame a member that turns out to be right.
 const END_WITHIN: u32 = 15;
 
 /// What the last survey has found.
@@ -25,6 +25,9 @@ const END_WITHIN: u32 = 15;
 pub(super) struct Sightings {
     /// The members that are fenced or have another history, including this one.
     odd: BTreeSet<u64>,
+    /// The other members that have this member's data and are not fenced.
+    agreeing: BTreeSet<u64>,
+    check_index: u64,
     has_conflict: bool,
 }
 
@@ -37,6 +40,8 @@ impl<R: Runtime> Comparison<R> {
         let own = verdict.is_fenced.then(|| self.member.replica.member_id());
         *self.sightings() = Sightings {
             odd: survey.odd_members().chain(own).collect(),
+            agreeing: survey.agreeing_members().collect(),
+            check_index: survey.check_index,
             has_conflict: verdict.has_conflict,
         };
     }
@@ -47,10 +52,11 @@ impl<R: Runtime> Comparison<R> {
         let mut since = BTreeMap::<u64, R::Instant>::new();
         let (mut checked, mut conflict_at) = (BTreeSet::new(), R::Instant::now());
         let mut checked_alarm = 0;
+        let (mut has_seen_conflict, mut explained) = (false, BTreeSet::new());
         loop {
             // Any client can raise an alarm, and so can etcd's checks. Both change the applied index.
             self.surveyed.notified().await;
-            let (Sightings { odd: sighted, has_conflict }, raised) =
+            let (Sightings { odd: sighted, agreeing, check_index, has_conflict }, raised) =
                 (self.sightings().clone(), self.raised());
             since.retain(|id, _| sighted.contains(id));
             if replica.leadership().leader() == Some(own) {
@@ -75,22 +81,28 @@ impl<R: Runtime> Comparison<R> {
                     }
                 }
             }
-            let is_recent = replica.evidence().findings().has_recent_conflict;
+            let is_fenced = replica.fencing().is_fenced();
+            has_seen_conflict |= has_conflict || is_fenced;
             // Without a leader, the member cannot know whether it has an alarm.
-            if has_conflict
-                || replica.fencing().is_fenced()
-                || replica.leadership().present_leader().is_none()
-            {
+            if has_conflict || is_fenced || replica.leadership().present_leader().is_none() {
                 conflict_at = R::Instant::now();
             } else if conflict_at.elapsed() >= END_WITHIN * timeout {
                 replica.evidence().change(|findings| findings.has_recent_conflict = false);
+                has_seen_conflict = false;
+            }
+            explained = if has_seen_conflict { raised.clone() } else { &explained & &raised };
+            if is_fenced {
                 continue;
             }
-            if is_recent && !replica.fencing().is_fenced() && raised.contains(&own) {
-                self.propose_alarm(AlarmCommand::Deactivate(alarm_for(own))).await;
-                // The proposal may have failed.
+            if raised.contains(&own) && replica.evidence().findings().has_recent_conflict {
+                self.end_alarm(own).await;
                 conflict_at = R::Instant::now();
-                replica.evidence().suspect();
+            }
+            // A blamed member may have missed the conflict. Only a check after the alarm shows that its data is right.
+            if check_index >= replica.state().last_corrupt_alarm() {
+                for id in explained.intersection(&agreeing) {
+                    self.end_alarm(*id).await;
+                }
             }
         }
     }
@@ -101,6 +113,12 @@ impl<R: Runtime> Comparison<R> {
             let corrupt = machine.alarms().filter(|alarm| alarm.kind == AlarmKind::Corrupt);
             corrupt.map(|alarm| alarm.member).collect()
         })
+    }
+
+    async fn end_alarm(&self, member: u64) {
+        self.propose_alarm(AlarmCommand::Deactivate(alarm_for(member))).await;
+        // The proposal may have failed.
+        self.member.replica.evidence().suspect();
     }
 
     async fn propose_alarm(&self, command: AlarmCommand) {

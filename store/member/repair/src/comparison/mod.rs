@@ -58,6 +58,8 @@ pub struct Comparison<R: Runtime> {
     surveyed: Notify,
     /// Whether another survey is needed even if no entry is applied.
     is_unsettled: AtomicBool,
+    /// Whether another member has asked with a different fingerprint. It may leave for a repair before the next survey.
+    is_contradicted: AtomicBool,
     /// The last leader that has asked for a report.
     calling_leader: Mutex<Option<(u64, MemberNode)>>,
     reached: Reached,
@@ -82,6 +84,7 @@ impl<R: Runtime> Comparison<R> {
             sightings: Mutex::default(),
             surveyed: Notify::new(),
             is_unsettled: AtomicBool::new(true),
+            is_contradicted: AtomicBool::new(false),
             calling_leader: Mutex::default(),
             reached: Reached::default(),
             compared: Stop::default(),
@@ -243,6 +246,10 @@ impl<R: Runtime> Comparison<R> {
             let is_accused = !verdict.is_confirmed && survey.accusers().next().is_some();
             verdict.is_fenced |= !former.is_empty() || is_accused;
             findings.disputes.append(&mut former);
+            if survey.is_contradicted && verdict.is_confirmed {
+                verdict.has_conflict = true;
+                self.is_contradicted.store(false, Relaxed);
+            }
             findings.has_recent_conflict |= verdict.is_fenced || verdict.has_conflict;
             verdict
         })

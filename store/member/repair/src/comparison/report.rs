@@ -41,6 +41,7 @@ impl<R: Runtime> Comparison<R> {
         };
         let (fingerprint, theirs) = (state.fingerprint(index), request.fingerprint.map(from_peer));
         let differs = fingerprint.zip(theirs).is_some_and(|(own, theirs)| own.contradicts(theirs));
+        self.is_contradicted.fetch_or(differs, Relaxed);
         if differs && !replica.fencing().is_fenced() {
             replica.evidence().suspect();
         }

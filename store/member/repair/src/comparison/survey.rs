@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::PoisonError;
+use std::sync::atomic::Ordering::Relaxed;
 
 use detcd_api::peer::report_reply::Phase;
 use detcd_api::peer::{self, LogId};
@@ -12,7 +13,7 @@ use detcd_raft::{MemberNode, codec, leader_of};
 use detcd_replica::Member;
 use detcd_replica::evidence::Conflict;
 use detcd_runtime::Runtime;
-use detcd_state::Lineage;
+use detcd_state::{CheckProgress, Lineage};
 use futures_util::future::join_all;
 use openraft_rt::WatchReceiver;
 use tonic::{Code, Status};
@@ -41,6 +42,10 @@ pub(super) struct Survey {
     /// Whether the fingerprint stems from a check that began after the request `checks_wanted`.
     pub(super) is_checked: bool,
     pub(super) checks_wanted: u64,
+    /// The fingerprint stems from a check at this index or a later one.
+    pub(super) check_index: u64,
+    /// Whether another member had asked with a different fingerprint before this survey began.
+    pub(super) is_contradicted: bool,
     /// For each member with another state, the first entry that is known to differ.
     pub(super) first_differences: BTreeMap<u64, u64>,
 }
@@ -64,6 +69,12 @@ impl Survey {
                 || (reply.is_fenced && opinion.shares_history())
         };
         self.replies().filter(move |(opinion, reply)| is_odd(opinion, reply)).map(|(it, _)| it.id)
+    }
+
+    /// The members that have the same fingerprint and are not fenced.
+    pub(super) fn agreeing_members(&self) -> impl Iterator<Item = u64> {
+        let same = self.replies().filter(|(it, _)| it.relation == Relation::Same);
+        same.filter(|(_, reply)| !reply.is_fenced).map(|(it, _)| it.id)
     }
 
     /// The members without a comparable fingerprint, each with two applied indexes: this member's and theirs.
@@ -128,6 +139,11 @@ impl<R: Runtime> Comparison<R> {
         let (replica, state) = (&self.member.replica, self.member.replica.state());
         let findings = replica.evidence().findings();
         let is_checked = self.is_checked(&findings);
+        let check_index = match state.check_progress() {
+            CheckProgress::Done { index } => index,
+            CheckProgress::Missing | CheckProgress::Hashing => 0,
+        };
+        let is_contradicted = self.is_contradicted.load(Relaxed);
         let applied = state.with_last_applied(|_, last_applied| last_applied.position);
         let followed = {
             let metrics = self.member.raft.server_metrics();
@@ -159,6 +175,8 @@ impl<R: Runtime> Comparison<R> {
             is_voter: this.iter().any(|it| !it.is_learner),
             is_checked: is_checked && own.fingerprint.is_some(),
             checks_wanted: findings.checks_wanted,
+            check_index,
+            is_contradicted,
             own,
             replies: BTreeMap::new(),
             opinions: Vec::new(),

@@ -53,7 +53,7 @@ pub(super) struct Own {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Verdict {
     pub(super) is_fenced: bool,
-    /// Whether any member's state differs from this member's, even if a majority confirms this member.
+    /// Whether another member has shown a different state, even if a majority confirms this member.
     pub(super) has_conflict: bool,
     /// Whether this member's check is current, and a majority of the voters has its state. Copies do not count.
     pub(super) is_confirmed: bool,
