@@ -340,11 +340,12 @@ impl Hub {
         Promise::Given
     }
 
-    /// Tells each suspended watcher up to which revision it has all events.
+    /// Tells each suspended watcher up to which revision it has all events. As in etcd, no notification has a lower
+    /// revision than a `created` response before it.
     pub(super) fn promise_to_suspended(&self, queue: &Queue) {
         let _state = self.state();
         for Suspended { position: Lagging { watcher, next }, .. } in queue.suspended() {
-            if next > watcher.interest.start_revision {
+            if next > watcher.interest.start_revision.max(queue.created_at()) {
                 queue.push(Output::Progress { watch_id: watcher.id.watch, revision: next - 1 });
             }
         }

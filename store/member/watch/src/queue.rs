@@ -125,6 +125,8 @@ struct State {
     charge: Charge,
     /// Number of messages that are not events.
     control_count: usize,
+    /// The revision in the newest `Created` message.
+    created_at: i64,
     lagging: BTreeMap<i64, Lagging>,
     suspended: BTreeMap<i64, Suspended>,
     /// The events that suspended watchers would have got.
@@ -138,8 +140,13 @@ impl State {
     }
 
     fn push(&mut self, output: Output) {
-        if let Output::Events(delivery) = &output {
-            delivery.assert_valid();
+        match &output {
+            Output::Events(delivery) => delivery.assert_valid(),
+            Output::Created { revision, .. } => self.created_at = *revision,
+            Output::Progress { revision, .. } => {
+                assert!(*revision >= self.created_at, "progress goes back to revision {revision}");
+            }
+            _ => {}
         }
         self.bytes += output.bytes();
         self.update_charge();
@@ -161,6 +168,10 @@ impl Queue {
     fn state(&self) -> MutexGuard<'_, State> {
         // Only a failed assertion poisons the lock. A second panic, in a destructor, would hide its message.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn created_at(&self) -> i64 {
+        self.state().created_at
     }
 
     /// Adds a message that is not an event.

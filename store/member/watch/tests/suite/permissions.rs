@@ -5,7 +5,7 @@ use detcd_api::etcdserverpb::WatchCreateRequest;
 use detcd_watch::Limits;
 use tonic::Code;
 
-use super::world::{World, key, revision, words};
+use super::world::{World, from, key, revision, settle, words};
 
 #[tokio::test]
 async fn a_watcher_gets_nothing_without_its_permission_and_then_misses_nothing() {
@@ -81,4 +81,22 @@ async fn a_quiet_watcher_can_resume_after_its_login_despite_a_compaction() {
     let progress = client.next().await;
     assert_eq!((revision(&progress), progress.events.len()), (3, 0));
     assert_eq!(client.end().await.code(), Code::Unavailable);
+}
+
+#[tokio::test]
+async fn a_lagging_watcher_gets_no_progress_below_the_revision_of_its_creation() {
+    let world =
+        World::with(Limits { queue_bytes_max: 1, batch_revisions_max: 1, ..Limits::default() });
+    world.put_each("a", &["x"; 20]);
+    world.history.compact(3);
+    let mut client = world.watch(from(3, key("a"))).await;
+    settle().await;
+    world.history.compact(4);
+    world.hub.revoke(|_, _| Err(Error::UserEmpty));
+    let mut events = 0;
+    while let Ok(response) = client.try_next().await {
+        assert_eq!(revision(&response), 21);
+        events += response.events.len();
+    }
+    assert!((1..19).contains(&events), "the watcher did not lag: {events} events");
 }
