@@ -101,6 +101,21 @@ fn a_fault_for_a_replaced_member_does_not_hit_its_replacement() {
 }
 
 #[test]
+fn the_history_records_the_stop_of_a_removed_member() {
+    let ran = simulate(
+        &plan("members 3\nclients 1\nduration 8s\nat 1s remove-member 2\n"),
+        1,
+        &Options::default(),
+    );
+    assert!(ran.faults.iter().all(|fault| fault.ended().is_none()), "{:?}", ran.faults);
+    let stopped = ran.history.events.iter().filter_map(|event| match event {
+        Event::Observed(seen) if seen.fact == Fact::Stopped => Some(seen.member),
+        _ => None,
+    });
+    assert_eq!(Vec::from_iter(stopped), [2]);
+}
+
+#[test]
 fn no_disk_is_damaged_while_the_membership_is_changed() {
     // With members 4 and 5 down, the removal of member 3 is refused until they are back. Meanwhile, no disk may be
     // damaged, because the cluster needs all remaining members after the removal.

@@ -151,7 +151,8 @@ impl Monitor {
     /// The history that the run would produce if it ended now.
     fn history(&self) -> History {
         let names = |id| self.members.number(id);
-        let clients = self.recorder.events_from(0);
+        let mut clients = self.recorder.events_from(0);
+        clients.extend(self.members.roster.stops());
         let faults = self.members.log.from(0);
         self.members.cluster.observed().look_from(0, |records| {
             History::from(member_events::merge(&names, records, &faults, clients))

@@ -1,6 +1,7 @@
 //! Converts reports of members to events of a history.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use detcd_node::observer::Observation;
 use jepsen_like::history::{Applied, Event, LeaseLine, MemberId};
@@ -37,12 +38,12 @@ pub(crate) fn merge(
 
 /// Returns a `Stopped` event if the fault terminated a member's process.
 pub(crate) fn stop(fault: &FaultRecord) -> Option<Event> {
-    let member = fault.ended()? as MemberId;
-    Some(Event::Observed(observation::Observation {
-        time: micros(fault.from),
-        member,
-        fact: Fact::Stopped,
-    }))
+    Some(stopped(fault.ended()?, fault.from))
+}
+
+pub(super) fn stopped(member: usize, time: Duration) -> Event {
+    let (time, member) = (micros(time), member as MemberId);
+    Event::Observed(observation::Observation { time, member, fact: Fact::Stopped })
 }
 
 /// Appends the events for a member's report, preceded by a `Damaged` or `AtRisk` fact if its disk had such a problem.
@@ -229,7 +230,6 @@ fn state(record: &Record) -> Option<Event> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
 
     use bytes::Bytes;
     use detcd_node::wal::DurableEnd;

@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jepsen_like::history::Event;
 use sim::cluster::Newcomer;
 
+use super::member_events;
 use super::members::Members;
 use crate::run::faults::fault_log::Place;
 use crate::run::shared::Shared;
@@ -18,6 +20,7 @@ struct State {
     /// Maps each new member to the member that it replaces.
     successors: BTreeMap<usize, usize>,
     changes: u64,
+    stops: Vec<Event>,
 }
 
 impl Roster {
@@ -61,6 +64,11 @@ impl Roster {
     pub(crate) fn changes(&self) -> u64 {
         self.0.lock().changes
     }
+
+    /// The ends of the removed members. No fault records them, and another member may answer at the same address.
+    pub(crate) fn stops(&self) -> Vec<Event> {
+        self.0.lock().stops.clone()
+    }
 }
 
 /// Starts a new member. The cluster must already have added it under `id`.
@@ -76,6 +84,8 @@ pub(crate) fn retire(members: &Members, member: usize) {
     if members.cluster.is_here(member) {
         members.processes.resume(member);
         members.cluster.retire(member);
+        let stop = member_events::stopped(member, members.world.true_time());
+        members.roster.0.lock().stops.push(stop);
         members.endpoints.remove(member);
         members.roster.set_learner(member, false);
         members.log.end_place(Place::Process, Some(member));

@@ -139,7 +139,9 @@ impl Run {
             compactions: 0,
         };
         let names = |id| self.members.number(id);
-        let events = member_events::merge(&names, records, &faults, self.recorder.take());
+        let mut clients = self.recorder.take();
+        clients.extend(self.members.roster.stops());
+        let events = member_events::merge(&names, records, &faults, clients);
         let expired = |event: &&Event| matches!(event, Event::Lease(line) if line.change == LeaseChange::Expired);
         let expired_leases = events.iter().filter(expired).count() as u64;
         let counts = Counts { expired_leases, compactions: compactions(&events), ..counts };
