@@ -37,7 +37,8 @@ pub fn check(history: &History, committed: Option<&Committed<'_>>) -> Verdict {
 }
 
 fn check_order(before: &LeaderLine, after: &LeaderLine, findings: &mut Findings) {
-    let at = |line: &LeaderLine| (line.create_revision, line.mod_revision);
+    // The keys of one transaction lead in key order.
+    let at = |line: &LeaderLine| (line.create_revision, line.key.clone(), line.mod_revision);
     if at(before) < at(after) {
         return;
     }

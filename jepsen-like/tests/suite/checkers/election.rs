@@ -113,6 +113,20 @@ fn an_earlier_or_repeated_leader_is_reported() {
 }
 
 #[test]
+fn the_keys_of_one_transaction_lead_in_key_order() {
+    for (order, is_reported) in [([0x1, 0x2], false), ([0x2, 0x1], true)] {
+        let mut tale = Tale::new();
+        let put = |lease| PutRequest { key: lock_key(&name(), lease), ..Default::default() };
+        let success = [0x1, 0x2].map(put).map(RequestOp::Put).to_vec();
+        tale.done(Request::Txn(TxnRequest { success, ..Default::default() }), |_| None);
+        let created = tale.revision;
+        tale.leaves(0x1);
+        order.into_iter().for_each(|lease| tale.told(1, lease, created, ""));
+        assert_eq!(tale.guarantees(), if is_reported { &["ORDER"][..] } else { &[] });
+    }
+}
+
+#[test]
 fn only_a_leader_proclaims_a_value_that_its_transaction_deletes() {
     for (leads, expected) in [(true, &[][..]), (false, &["NEVER_LED"])] {
         let (mut tale, key) = (Tale::new(), lock_key(&name(), 0x1));
