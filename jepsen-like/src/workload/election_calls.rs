@@ -72,14 +72,17 @@ async fn campaign<C: Channel>(
 ) -> Result<LockResponse, Status> {
     let request = election::CampaignRequest { name: bytes(name), lease, ..Default::default() };
     let elected = client.election().campaign(request).await?.into_inner();
-    let own = elected.leader.ok_or_else(|| Status::unknown("elected without a key"))?.key;
+    let election::LeaderKey { key: own, rev: created, .. } =
+        elected.leader.ok_or_else(|| Status::unknown("elected without a key"))?;
     let request = election::LeaderRequest { name: bytes(name) };
     let told = client.election().leader(request).await?.into_inner();
     let head = header(told.header.as_ref());
     if told.kv.is_none_or(|kv| kv.key != own) {
         let revision = head.revision;
         let get = rpc::RangeRequest { key: own.clone(), revision, ..Default::default() };
-        if client.kv().range(get).await?.into_inner().kvs.is_empty() {
+        let kvs = client.kv().range(get).await?.into_inner().kvs;
+        // Another client may have created the key again.
+        if kvs.iter().all(|kv| kv.create_revision != created) {
             return Err(Status::unavailable("the lease has ended since"));
         }
         // `Campaign` succeeded and the key still exists, yet another candidate leads. Return success, so that the
