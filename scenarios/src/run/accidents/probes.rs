@@ -60,10 +60,24 @@ impl Accidents {
         false
     }
 
-    /// `None` if the member does not answer.
+    /// Whether a CORRUPT alarm names no member.
+    pub(super) async fn is_cluster_blamed(&self) -> bool {
+        for member in self.members.all() {
+            if self.alarms(member).await.iter().flatten().any(|it| !it.contains("memberID")) {
+                return true;
+            }
+        }
+        false
+    }
+
     async fn shows_alarm(&self, member: usize) -> Option<bool> {
+        Some(!self.alarms(member).await?.is_empty())
+    }
+
+    /// The texts of the CORRUPT alarms; `None` if the member does not answer.
+    async fn alarms(&self, member: usize) -> Option<Vec<String>> {
         let status = self.status(&self.client.api(member, PATIENCE).await.ok()?).await?;
-        Some(status.errors.iter().any(|error| error.contains("CORRUPT")))
+        Some(status.errors.into_iter().filter(|error| error.contains("CORRUPT")).collect())
     }
 
     async fn is_silent(&self, member: usize) -> bool {

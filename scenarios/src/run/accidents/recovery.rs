@@ -92,6 +92,11 @@ impl Accidents {
     /// A changed value is left to the operator if no repair may replace it, or if the members cannot tell it from the
     /// true one. An alarm must then say so, or an error of each `missing` member after `since`.
     async fn waits_for_operator(&self, plan: &Plan, missing: &[&usize], since: Duration) -> bool {
+        // As in etcd, the alarm for the whole cluster outlasts the value that has caused it.
+        let was_changed = !self.ledger.lock().changed_values.is_empty();
+        if was_changed && self.is_cluster_blamed().await {
+            return true;
+        }
         let has_wrong_values = self.members.all().any(|it| !self.ledger.lock().has_true_values(it));
         let is_undecidable = {
             let ledger = self.ledger.lock();
