@@ -132,7 +132,7 @@ impl<R: Runtime> Replica<R> {
         }
     }
 
-    /// Checks the permission before and after a read, because it may be revoked during the read.
+    /// Checks the permission before and after a read, even a failed one, because it may be revoked during the read.
     // The future would store `read` twice if it took it by value.
     async fn checked<T, E: From<AuthRejection>>(
         &self,
@@ -141,11 +141,11 @@ impl<R: Runtime> Replica<R> {
         read: Pin<&mut impl Future<Output = Result<T, E>>>,
     ) -> Result<T, E> {
         self.inner.state.with_machine(&check)?;
-        let answer = read.await?;
+        let answer = read.await;
         self.inner.state.with_machine(|machine| {
             machine.auth().check_unchanged(by)?;
             check(machine)
         })?;
-        Ok(answer)
+        answer
     }
 }
