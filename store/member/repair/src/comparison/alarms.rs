@@ -1,4 +1,4 @@
-//! Raises the CORRUPT alarm for members that stay fenced, and ends it when they no longer are.
+//! Raises the CORRUPT alarm for members that stay fenced, and ends it for members that turn out to be right.
 //!
 //! The leader raises it, because a member with another history cannot propose anything.
 
@@ -99,7 +99,7 @@ impl<R: Runtime> Comparison<R> {
                 conflict_at = R::Instant::now();
             }
             // A blamed member may have missed the conflict. Only a check after the alarm shows that its data is right.
-            if check_index >= replica.state().last_corrupt_alarm() {
+            if check_index > replica.state().last_corrupt_alarm() {
                 for id in explained.intersection(&agreeing) {
                     self.end_alarm(*id).await;
                 }
