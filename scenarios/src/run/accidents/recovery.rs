@@ -94,7 +94,10 @@ impl Accidents {
     async fn waits_for_operator(&self, plan: &Plan, missing: &[&usize], since: Duration) -> bool {
         // As in etcd, the alarm for the whole cluster outlasts the value that has caused it.
         let was_changed = !self.ledger.lock().changed_values.is_empty();
-        if was_changed && self.is_cluster_blamed().await {
+        if was_changed
+            && !plan.cluster.corruption_checks.is_zero()
+            && self.is_cluster_blamed().await
+        {
             return true;
         }
         let has_wrong_values = self.members.all().any(|it| !self.ledger.lock().has_true_values(it));

@@ -230,7 +230,6 @@ fn state(record: &Record) -> Option<Event> {
 
 #[cfg(test)]
 mod tests {
-
     use bytes::Bytes;
     use detcd_node::wal::DurableEnd;
 
