@@ -17,12 +17,12 @@ fn seeds_that_failed_pass() {
         55_010_774, 55_017_338, 55_018_764, 56_015_394, 58_001_620, 9_600_505,
     ];
     let long = long.map(|seed| (seed, swarm::long_plan(seed)));
-    // Each file is the plan of a seed from before a change of the generator.
+    // Each file is the plan of a seed, saved against changes of the generator. Only a random plan may skip steps.
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/suite/fixed_seeds");
     let saved = fs::read_dir(folder).unwrap().map(|file| {
         let path = file.unwrap().path();
         let seed = path.file_stem().unwrap().to_str().unwrap();
-        (seed.parse().unwrap(), parse(seed, &fs::read_to_string(&path).unwrap()).unwrap())
+        (seed.parse().unwrap(), parse(swarm::NAME, &fs::read_to_string(&path).unwrap()).unwrap())
     });
     for (seed, plan) in long.into_iter().chain(saved) {
         let run = run_one(&Planner::Script(plan), seed, &Details::default());
