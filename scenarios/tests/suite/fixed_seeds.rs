@@ -17,7 +17,7 @@ fn seeds_that_failed_pass() {
         55_010_774, 55_017_338, 55_018_764, 56_015_394, 58_001_620, 9_600_505,
     ];
     let long = long.map(|seed| (seed, swarm::long_plan(seed)));
-    // Each file is the plan of a seed, saved against changes of the generator. Only a random plan may skip steps.
+    // The plans are saved, because the generator changes. They get the swarm's name, which allows skipped steps.
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/suite/fixed_seeds");
     let saved = fs::read_dir(folder).unwrap().map(|file| {
         let path = file.unwrap().path();

@@ -65,7 +65,7 @@ impl Roster {
         self.0.lock().changes
     }
 
-    /// The ends of the removed members. No fault records them, and another member may answer at the same address.
+    /// When removed members stopped. Checkers need this, because a new member may answer at the same address.
     pub(crate) fn stops(&self) -> Vec<Event> {
         self.0.lock().stops.clone()
     }

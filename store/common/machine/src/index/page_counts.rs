@@ -1,14 +1,14 @@
 //! Remembers how many keys follow the latest pages of lists at old revisions.
 //!
 //! Each page reports the number of keys up to the end of its range. If every page counted them by a walk, the time of a
-//! list would grow with the square of its length. A list that is not remembered only needs one more walk.
+//! list would grow with the square of its length. If a count is missing, one walk computes it again.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard};
 
 use crate::span::Span;
 
-/// The memory of all counts. The newest list is kept even if its keys are longer.
+/// The memory limit for all counts. The newest entry is kept even if it alone exceeds the limit.
 const BYTES_MAX: usize = 64 << 10;
 
 const LATEST: usize = 0;
@@ -37,7 +37,7 @@ impl PageCounts {
         let find = |page: usize| {
             lists.iter().position(|list| list.revision == revision && list.counts[page].0 == span.0)
         };
-        // If this page was read before, the list that awaits it may belong to a slower client.
+        // If some client has read this page already, a slower client may still need the previous page's entry.
         if let (None, Some(at)) = (find(LATEST), find(NEXT)) {
             lists.remove(at);
         }

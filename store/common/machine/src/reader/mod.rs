@@ -51,7 +51,7 @@ pub struct RangeReader {
     /// match the request's revision filters.
     met: i64,
     passed: usize,
-    /// Set for a page in key order that the index cannot count. Boxed, because such reads are rare.
+    /// Present if this read is a page of a list, and the index cannot compute its count. Boxed, because that is rare.
     page: Option<Box<Page>>,
     /// Selected key-values whose rows are not requested yet.
     picks: VecDeque<Pick>,
@@ -294,7 +294,7 @@ impl RangeReader {
         self.picks.push_back(Pick { seen, bare_key });
     }
 
-    /// Leaves the number of keys after this page for the reader of the next one.
+    /// Stores the number of remaining keys, so that the next page need not count them.
     fn count_next_page(&mut self, index: &Index) {
         let Some(page) = self.page.take() else { return };
         let count = self.count.unwrap_or(self.met);

@@ -16,8 +16,8 @@ use crate::divergence::alarm_for;
 
 /// The alarm stops all writes, so a majority first gets this many election timeouts to settle the dispute.
 const RAISE_AFTER: u32 = 2;
-/// A conflict explains the alarms of this many election timeouts after it, because the leader may raise one late.
-/// etcd's checks may also blame a member that turns out to be right.
+/// The leader may raise an alarm late. So an alarm within this many election timeouts after a conflict counts as caused
+/// by that conflict. etcd's checks may also blame a member that turns out to be right.
 const END_WITHIN: u32 = 15;
 
 /// What the last survey has found.
