@@ -78,6 +78,23 @@ fn an_outvoted_member_is_replaced_even_if_it_leads_but_not_for_a_false_alarm() {
     }
 }
 
+/// The alarm stands for one from etcd's checks, which may blame a member that has the right data.
+#[test]
+fn the_alarm_of_a_member_that_missed_the_conflict_ends_after_any_absence_and_restart() {
+    operate(1, repairing(1, 5, checked_at_start), async |op| {
+        let revision = store(op).await;
+        let expected = op.keys(1).await;
+        op.kill(5);
+        op.falsify(4, revision).await;
+        op.await_replacement(4).await;
+        op.set_corrupt_alarm(5, AlarmAction::Activate).await;
+        wait(REACTION_MS).await;
+        (1..=4).for_each(|member| op.kill(member));
+        op.restart_all();
+        assert_repair(op, 4, &expected).await;
+    });
+}
+
 #[test]
 fn a_third_member_decides_a_dispute_even_if_it_lags() {
     for seed in 0..4 {

@@ -52,7 +52,7 @@ impl<R: Runtime> Comparison<R> {
         let mut since = BTreeMap::<u64, R::Instant>::new();
         let (mut checked, mut conflict_at) = (BTreeSet::new(), R::Instant::now());
         let mut checked_alarm = 0;
-        let (mut has_seen_conflict, mut explained) = (false, BTreeSet::new());
+        let is_member = |id: &u64| replica.cluster().members().iter().any(|it| it.id == *id);
         loop {
             // Any client can raise an alarm, and so can etcd's checks. Both change the applied index.
             self.surveyed.notified().await;
@@ -82,25 +82,26 @@ impl<R: Runtime> Comparison<R> {
                 }
             }
             let is_fenced = replica.fencing().is_fenced();
-            has_seen_conflict |= has_conflict || is_fenced;
-            // Without a leader, the member cannot know whether it has an alarm.
-            if has_conflict || is_fenced || replica.leadership().present_leader().is_none() {
+            // Without a leader, the member cannot know the alarms. A blamed member may take any time to answer.
+            let is_unsettled = has_conflict
+                || is_fenced
+                || replica.leadership().present_leader().is_none()
+                || raised.iter().any(is_member);
+            if is_unsettled {
                 conflict_at = R::Instant::now();
             } else if conflict_at.elapsed() >= END_WITHIN * timeout {
                 replica.evidence().change(|findings| findings.has_recent_conflict = false);
-                has_seen_conflict = false;
             }
-            explained = if has_seen_conflict { raised.clone() } else { &explained & &raised };
-            if is_fenced {
+            if is_fenced || raised.is_empty() || !replica.evidence().findings().has_recent_conflict
+            {
                 continue;
             }
-            if raised.contains(&own) && replica.evidence().findings().has_recent_conflict {
+            if raised.contains(&own) {
                 self.end_alarm(own).await;
-                conflict_at = R::Instant::now();
             }
             // A blamed member may have missed the conflict. Only a check after the alarm shows that its data is right.
             if check_index > replica.state().last_corrupt_alarm() {
-                for id in explained.intersection(&agreeing) {
+                for id in raised.intersection(&agreeing) {
                     self.end_alarm(*id).await;
                 }
             }
