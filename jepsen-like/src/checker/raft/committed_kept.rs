@@ -7,7 +7,7 @@
 //!
 //! There are four exceptions:
 //!
-//! - A voter whose disk was lost may start with an empty log, if the cluster no longer depends on the lost entries.
+//! - A voter whose disk was lost may start with an empty log, if a quorum of the others holds its committed entries.
 //!   detcd allows this only for a member of the initial cluster that never published its name. Observations do
 //!   not show names, so the simulator checks that.
 //! - A member that never was a voter may start with an empty log after its disk was lost, because no quorum has counted
@@ -48,7 +48,7 @@ impl Property for CommittedKept {
             Fact::Membership { voters, .. } => self.ever_voters.extend(voters.iter().flatten()),
             Fact::Started { last_log, .. } => {
                 let is_erased = self.damaged.remove(&seen.member) && *last_log == LogId::default();
-                let is_dispensable = self.is_dispensable(seen.member, known);
+                let is_dispensable = self.others_hold(seen.member, known, |it, own| it >= own);
                 if is_erased && (is_dispensable || self.was_never_voter(seen.member)) {
                     self.held.remove(&seen.member);
                 }
@@ -58,7 +58,7 @@ impl Property for CommittedKept {
             Fact::Truncated { last } => {
                 self.forget_later_commits(seen.member, term);
                 if last.index >= known.of(seen.member).committed
-                    && self.is_dispensable(seen.member, known)
+                    && self.others_hold(seen.member, known, |it, own| it.term > own.term)
                 {
                     self.held.entry(seen.member).and_modify(|held| *held = (*last).min(*held));
                 }
@@ -78,14 +78,19 @@ impl CommittedKept {
         !self.ever_voters.is_empty() && !self.ever_voters.contains(&member)
     }
 
-    /// Whether the cluster can do without the log of `member`. It can if a quorum of other voters holds a committed
-    /// entry from a later term than the committed entries of `member`. By log matching, that quorum also holds all
-    /// earlier committed entries.
-    fn is_dispensable(&self, member: MemberId, known: &Known) -> bool {
-        let term = |voter| self.held.get(&voter).map(|held| held.term);
-        let is_ahead = |voter| term(voter) > term(member);
+    /// Whether a quorum of the other voters holds a committed entry that `is_enough`, compared with the last one of
+    /// `member`. By log matching, that quorum also holds all earlier committed entries.
+    fn others_hold(
+        &self,
+        member: MemberId,
+        known: &Known,
+        is_enough: fn(LogId, LogId) -> bool,
+    ) -> bool {
+        let own = self.held.get(&member).copied().unwrap_or_default();
+        let holds =
+            |voter| voter != member && self.held.get(&voter).is_some_and(|it| is_enough(*it, own));
         let configuration = known.of(member).configurations.last();
-        configuration.is_some_and(|configuration| configuration.lacks(is_ahead).is_none())
+        configuration.is_some_and(|configuration| configuration.lacks(holds).is_none())
     }
 
     /// Stops requiring the entries that were committed after `term`. The leader of `term` may lack and overwrite them.

@@ -266,25 +266,22 @@ fn only_a_leader_from_before_the_commit_may_lack_an_entry() {
 }
 
 #[test]
-fn a_lost_disk_is_accepted_only_after_the_other_voters_committed_in_a_later_term() {
-    let voters = Fact::Membership { index: 0, voters: vec![vec![1, 2, 3]], learners: vec![] };
+fn a_lost_disk_is_accepted_only_if_a_quorum_of_the_others_holds_its_committed_entries() {
     let empty = Fact::Started { term: 0, vote: None, last_log: id(0, 0), applied: 0 };
     let facts = |third: Fact, loss: Fact| {
         [
-            (2, voters.clone()),
-            (2, durable(3, 1)),
-            (1, durable(3, 1)),
-            (1, committed(3, 1)),
-            (1, durable(5, 2)),
+            (2, three()),
+            (2, durable(3, 2)),
+            (1, durable(3, 2)),
+            (1, committed(3, 2)),
             (3, third),
-            (1, committed(5, 2)),
             (2, loss),
             (2, empty.clone()),
         ]
     };
-    told(&facts(durable(5, 2), Fact::Damaged)).is_legal();
-    breaks(&facts(durable(3, 1), Fact::Damaged), "COMMITTED_KEPT", &["index 1 of term 3"]);
-    breaks(&facts(durable(5, 2), Fact::Stopped), "COMMITTED_KEPT", &["index 1 of term 3"]);
+    told(&facts(durable(3, 2), Fact::Damaged)).is_legal();
+    breaks(&facts(durable(3, 1), Fact::Damaged), "COMMITTED_KEPT", &["index 2 of term 3"]);
+    breaks(&facts(durable(3, 2), Fact::Stopped), "COMMITTED_KEPT", &["index 2 of term 3"]);
 }
 
 #[test]
