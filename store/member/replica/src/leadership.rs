@@ -83,7 +83,7 @@ impl<'a, R: Runtime> Leadership<'a, R> {
         self.replica.inner.lessor.local().settled().await;
     }
 
-    /// Transfers leadership to `target` and returns when `target` is the leader.
+    /// Transfers leadership to `target` and returns when a quorum has confirmed it as the leader.
     pub async fn move_leader(self, target: u64) -> Result<(), MoveError> {
         let mut metrics = self.replica.inner.leadership.raft.server_metrics();
         {
@@ -108,12 +108,18 @@ impl<'a, R: Runtime> Leadership<'a, R> {
             .await
             .map_err(stopped)?;
         let moved = async {
-            while leader_of(&metrics.borrow_and_update()) != Some(target) {
+            loop {
+                // A former leader may learn of a term that the target no longer leads. A read shows that it still does.
+                if leader_of(&metrics.borrow_and_update()) == Some(target)
+                    && self.replica.read_barrier().await.is_ok()
+                    && self.leader() == Some(target)
+                {
+                    return Ok(());
+                }
                 if metrics.changed().await.is_err() {
                     return Err(MoveError::Unavailable(Unavailable::Stopped));
                 }
             }
-            Ok(())
         };
         let limit = self.replica.config().request_timeout();
         R::timeout(limit, moved).await.unwrap_or(Err(MoveError::Timeout))

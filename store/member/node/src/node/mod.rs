@@ -166,15 +166,16 @@ impl<R: Runtime> Node<R> {
     /// caller must not restart it in this process, because after a disk error it is unknown which writes reached the
     /// disk.
     pub async fn ended(&self) -> Ending {
-        let removed = async {
-            self.removed.stopped().await;
-            R::sleep(REMOVED_GRACE).await;
-        };
         let failed: BoxFuture<'_, String> = Box::pin(self.failure());
-        match R::select2(failed, Box::pin(removed)).await {
+        match R::select2(failed, Box::pin(self.removal())).await {
             Select2::First(reason) => Ending::Failed(reason),
             Select2::Second(()) => Ending::Removed,
         }
+    }
+
+    async fn removal(&self) {
+        self.removed.stopped().await;
+        R::sleep(REMOVED_GRACE).await;
     }
 
     /// Whether a new process would try to repair the failure that [`Self::ended`] has reported.
@@ -201,7 +202,9 @@ impl<R: Runtime> Node<R> {
     /// the next start replays the log.
     pub async fn stop(self) {
         let has_handed_over = self.hand_over().await;
-        if !self.clients.tasks.end(CLIENTS_LIMIT).await {
+        // A removed member learns no outcomes, so its requests would only wait for their timeouts.
+        let answered = Box::pin(self.clients.tasks.end(CLIENTS_LIMIT));
+        if let Select2::First(false) = R::select2(answered, Box::pin(self.removal())).await {
             tracing::warn!("shutdown timed out waiting for client requests");
         }
         if has_handed_over {

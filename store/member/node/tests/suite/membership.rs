@@ -5,7 +5,7 @@ use std::sync::mpsc;
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::*;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use sim::Cluster;
 use sim::cluster::Newcomer;
 
@@ -245,6 +245,43 @@ fn with_the_strict_check_a_new_cluster_refuses_all_changes_for_five_seconds() {
                     assert_eq!(remove(&api, id).await.err(), due);
                 }
             }
+        });
+    }
+}
+
+#[test]
+fn a_removal_ends_the_wait_of_a_stopping_member_for_its_requests() {
+    operate(1, settings(3, |_| {}), async |op| {
+        let (api, stopping) = (op.ready().await, op.api(2).await);
+        op.isolate(2);
+        let write = async { stopping.kv().put(PutRequest::new("a", "")).await };
+        let stop = async {
+            wait(10).await;
+            op.terminate(2);
+            remove(&api, op.id(2)).await.unwrap();
+            op.heal_all();
+            assert!(within(3_000, || !op.is_up(2)).await);
+        };
+        assert!(join(write, stop).await.0.is_err());
+    });
+}
+
+#[test]
+fn a_former_leader_does_not_acknowledge_a_transfer_to_a_dead_successor() {
+    for seed in 0..6 {
+        operate(seed, settings(3, |_| {}), async |op| {
+            let api = op.ready().await;
+            op.isolate(1);
+            op.await_service(2).await;
+            let successor = if op.status(2).await.leader == op.id(2) { 2 } else { 3 };
+            op.kill(successor);
+            let request = MoveLeaderRequest { target_id: op.id(successor) };
+            let transfer = async { api.maintenance().move_leader(request).await.map_err(known) };
+            let heal = async {
+                wait(10).await;
+                op.heal_all();
+            };
+            assert_eq!(join(transfer, heal).await.0.err(), Some(Error::TimeoutLeaderTransfer));
         });
     }
 }
