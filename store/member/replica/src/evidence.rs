@@ -65,7 +65,7 @@ pub struct Findings {
     pub disputes: BTreeMap<u64, Dispute>,
     /// Whether the state came in a snapshot, and no check has confirmed it since.
     pub is_copy: bool,
-    /// Whether this member has recently seen other data. If so, it ends the CORRUPT alarms of members with the right data.
+    /// Whether this member has recently seen other data. If so, it ends CORRUPT alarms that prove to be wrong.
     pub has_recent_conflict: bool,
     /// Whether a client has raised this member's NOSPACE alarm. If so, the member does not clear it.
     pub has_client_alarm: bool,

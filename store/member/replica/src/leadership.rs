@@ -109,12 +109,12 @@ impl<'a, R: Runtime> Leadership<'a, R> {
             .map_err(stopped)?;
         let moved = async {
             loop {
-                // A former leader may learn of a term that the target no longer leads. A read shows that it still does.
-                if leader_of(&metrics.borrow_and_update()) == Some(target)
-                    && self.replica.read_barrier().await.is_ok()
-                    && self.leader() == Some(target)
-                {
-                    return Ok(());
+                // A former leader may learn of a term that the target no longer leads. A read index needs a quorum.
+                if leader_of(&metrics.borrow_and_update()) == Some(target) {
+                    self.replica.inner.reads.read_index().await?;
+                    if self.leader() == Some(target) {
+                        return Ok(());
+                    }
                 }
                 if metrics.changed().await.is_err() {
                     return Err(MoveError::Unavailable(Unavailable::Stopped));

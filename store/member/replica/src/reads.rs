@@ -43,7 +43,7 @@ impl<R: Runtime> Reads<R> {
             .await
     }
 
-    async fn read_index(&self) -> Result<ReadIndex, Unavailable> {
+    pub(crate) async fn read_index(&self) -> Result<ReadIndex, Unavailable> {
         let mut awaited = AwaitedIndex::<R>::begin(&self.meter);
         let asked = self.ask_for_read_index().await;
         awaited.end(asked.is_err());

@@ -204,7 +204,7 @@ impl<R: Runtime> Node<R> {
         let has_handed_over = self.hand_over().await;
         // A removed member learns no outcomes, so its requests would only wait for their timeouts.
         let answered = Box::pin(self.clients.tasks.end(CLIENTS_LIMIT));
-        if let Select2::First(false) = R::select2(answered, Box::pin(self.removal())).await {
+        if !matches!(R::select2(answered, Box::pin(self.removal())).await, Select2::First(true)) {
             tracing::warn!("shutdown timed out waiting for client requests");
         }
         if has_handed_over {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use detcd_api::Error;
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::*;
 use detcd_api::mvccpb::KeyValue;
@@ -81,17 +82,39 @@ fn an_outvoted_member_is_replaced_even_if_it_leads_but_not_for_a_false_alarm() {
 /// The alarm stands for one from etcd's checks, which may blame a member that has the right data.
 #[test]
 fn the_alarm_of_a_member_that_missed_the_conflict_ends_after_any_absence_and_restart() {
-    operate(1, repairing(1, 5, checked_at_start), async |op| {
+    for restarted in [3, 4] {
+        operate(1, repairing(1, 5, checked_at_start), async move |op| {
+            let revision = store(op).await;
+            let expected = op.keys(1).await;
+            op.kill(5);
+            op.falsify(4, revision).await;
+            op.await_replacement(4).await;
+            op.set_corrupt_alarm(5, AlarmAction::Activate).await;
+            op.make_leader(4).await;
+            for member in 1..=restarted {
+                wait(REACTION_MS).await;
+                op.kill(member);
+                op.restart(member);
+            }
+            wait(REACTION_MS).await;
+            op.restart(5);
+            wait(REACTION_MS).await;
+            assert_repair(op, 4, &expected).await;
+        });
+    }
+}
+
+#[test]
+fn an_alarm_long_after_a_conflict_stays_even_if_the_cluster_was_idle() {
+    operate(1, repairing(1, 3, checked_at_start), async |op| {
         let revision = store(op).await;
-        let expected = op.keys(1).await;
-        op.kill(5);
-        op.falsify(4, revision).await;
-        op.await_replacement(4).await;
-        op.set_corrupt_alarm(5, AlarmAction::Activate).await;
+        op.falsify(3, revision).await;
+        op.await_replacement(3).await;
         wait(REACTION_MS).await;
-        (1..=4).for_each(|member| op.kill(member));
-        op.restart_all();
-        assert_repair(op, 4, &expected).await;
+        op.set_corrupt_alarm(2, AlarmAction::Activate).await;
+        wait(REACTION_MS).await;
+        let refusal = op.api(1).await.kv().put(PutRequest::new("a", "")).await.map_err(known);
+        assert_eq!(refusal.err(), Some(Error::Corrupt));
     });
 }
 

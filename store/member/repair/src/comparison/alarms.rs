@@ -3,6 +3,7 @@
 //! The leader raises it, because a member with another history cannot propose anything.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{MutexGuard, PoisonError};
 
 use detcd_machine::{AlarmCommand, AlarmKind, Command, Requester};
@@ -16,8 +17,8 @@ use crate::divergence::alarm_for;
 
 /// The alarm stops all writes, so a majority first gets this many election timeouts to settle the dispute.
 const RAISE_AFTER: u32 = 2;
-/// The leader may raise an alarm late. So an alarm within this many election timeouts after a conflict counts as caused
-/// by that conflict. etcd's checks may also blame a member that turns out to be right.
+/// The leader may raise an alarm late. So an alarm within this many election timeouts after a conflict, or after such an
+/// alarm, counts as caused by that conflict. etcd's checks may also blame a member that turns out to be right.
 const END_WITHIN: u32 = 15;
 
 /// What the last survey has found.
@@ -51,7 +52,7 @@ impl<R: Runtime> Comparison<R> {
         let timeout = replica.config().election_timeout();
         let mut since = BTreeMap::<u64, R::Instant>::new();
         let (mut checked, mut conflict_at) = (BTreeSet::new(), R::Instant::now());
-        let mut checked_alarm = 0;
+        let (mut checked_alarm, mut awaits_check) = (0, false);
         let is_member = |id: &u64| replica.cluster().members().iter().any(|it| it.id == *id);
         loop {
             // Any client can raise an alarm, and so can etcd's checks. Both change the applied index.
@@ -82,28 +83,39 @@ impl<R: Runtime> Comparison<R> {
                 }
             }
             let is_fenced = replica.fencing().is_fenced();
+            if !replica.evidence().findings().has_recent_conflict {
+                conflict_at = R::Instant::now();
+                continue;
+            }
+            // Only a survey wakes this loop and stores the findings, and an idle cluster would make none.
+            self.is_unsettled.store(true, Relaxed);
             // Without a leader, the member cannot know the alarms. A blamed member may take any time to answer.
-            let is_unsettled = has_conflict
+            if has_conflict
                 || is_fenced
                 || replica.leadership().present_leader().is_none()
-                || raised.iter().any(is_member);
-            if is_unsettled {
+                || raised.iter().any(is_member)
+            {
                 conflict_at = R::Instant::now();
             } else if conflict_at.elapsed() >= END_WITHIN * timeout {
                 replica.evidence().change(|findings| findings.has_recent_conflict = false);
             }
-            if is_fenced || raised.is_empty() || !replica.evidence().findings().has_recent_conflict
-            {
+            if is_fenced {
                 continue;
             }
             if raised.contains(&own) {
                 self.end_alarm(own).await;
             }
             // A blamed member may have missed the conflict. Only a check after the alarm shows that its data is right.
+            let blamed = &raised & &agreeing;
             if check_index > replica.state().last_corrupt_alarm() {
-                for id in raised.intersection(&agreeing) {
-                    self.end_alarm(*id).await;
+                awaits_check = false;
+                for id in blamed {
+                    self.end_alarm(id).await;
                 }
+            } else if !blamed.is_empty() && sighted.is_empty() && !awaits_check {
+                // The leader asks only once, and a restart forgets that check.
+                awaits_check = true;
+                replica.evidence().change(|findings| findings.checks_wanted += 1);
             }
         }
     }
