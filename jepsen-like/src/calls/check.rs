@@ -81,7 +81,8 @@ pub fn check(timeline: &Timeline, calls: &Calls, options: &Options) -> Option<Pr
             .and_then(|()| check_own_writes(timeline, &recorded.calls, call, options))
             .and_then(|()| check_quorum(call, options))
             .and_then(|()| check_service(call, options));
-        problems.extend(checked.err().map(|summary| problem(call, summary, "")));
+        let time = || format!("the call took {} µs", call.end.time - call.begin.time);
+        problems.extend(checked.err().map(|summary| problem(call, summary, &time())));
     }
     let streams = recorded.streams.iter();
     problems.extend(streams.filter_map(|it| check_watches::check(timeline, it, options).err()));

@@ -24,6 +24,8 @@ const GROUPS_OF_ONE_MEMBER: u32 = 400;
 const USUAL_PACE_MAX: Duration = Duration::from_millis(250);
 /// Without faults, fast machines answer within this time. It is shorter than a heartbeat and than most timers.
 const LATENCY_MAX: Duration = Duration::from_millis(90);
+/// The limit with `chunk-rows 1`. A deletion with previous values walks the index twice, and each chunk takes 1 ms.
+const WALK_TIME_MAX: Duration = Duration::from_millis(200);
 /// After the first election, members publish their names and agree on a version.
 const WARM_UP: Duration = Duration::from_millis(200);
 const WATCHERS_MAX: u64 = 3;
@@ -116,7 +118,7 @@ impl Callers {
     ) -> u64 {
         let options = Options {
             healthy: micros(self.began + WARM_UP)..micros(self.end_of_health(plan, members)),
-            latency_max: micros(LATENCY_MAX),
+            latency_max: micros(latency_max(&plan.cluster)),
             has_quota: plan.sets_quota(),
             token_ttl: token_ttl(&members.world, &plan.cluster).map(micros),
             state_loads: state_loads(members),
@@ -152,6 +154,11 @@ fn groups(cluster: &ClusterPlan) -> u32 {
 
 fn slowdown(plan: &Plan) -> f64 {
     plan.workload.pace.div_duration_f64(USUAL_PACE_MAX).max(1.0)
+}
+
+fn latency_max(cluster: &ClusterPlan) -> Duration {
+    let walk = cluster.sizes.chunk_rows.map(|rows| WALK_TIME_MAX.div_f64(rows as f64));
+    LATENCY_MAX.max(walk.unwrap_or_default())
 }
 
 fn is_fast(cluster: &ClusterPlan) -> bool {
