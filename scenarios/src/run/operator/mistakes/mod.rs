@@ -186,7 +186,11 @@ impl CarelessOperator {
             (self.members.world.true_time() + self.limit, ATTEMPT + self.client.slack());
         for member in [odd].into_iter().chain(self.members.all()) {
             while !matches!(SimRuntime::timeout(patience, is_right(member)).await, Ok(Some(true))) {
-                require(self.members.world.true_time() < deadline, || match member == odd {
+                let has_time = self.members.world.true_time() < deadline;
+                if !has_time && member != odd && !self.can_outvote(odd) {
+                    return Ok(());
+                }
+                require(has_time, || match member == odd {
                     true => {
                         format!("member {odd} keeps another snapshot's data, and is not fenced")
                     }
@@ -200,6 +204,16 @@ impl CarelessOperator {
             }
         }
         Ok(())
+    }
+
+    /// Whether a majority without `odd` can follow the leader's log. A fenced leader sends no snapshots, so a member
+    /// that needs one decides no dispute.
+    fn can_outvote(&self, odd: usize) -> bool {
+        let leader = self.members.leader().and_then(|leader| self.cluster().look(leader, 0));
+        let purged = leader.and_then(|view| view.raft.purged).unwrap_or(0);
+        let follows = |member| self.members.status(member).applied >= purged;
+        let witnesses = self.members.all().filter(|member| *member != odd && follows(*member));
+        2 * witnesses.count() > self.members.all().count()
     }
 
     /// A member with data ignores the flags that only a first start needs.
