@@ -50,6 +50,11 @@ async fn assert_dispute(op: &Operator, members: [usize; 2]) {
     }
 }
 
+async fn assert_alarm(op: &Operator) {
+    let refusal = op.api(1).await.kv().put(PutRequest::new("a", "")).await.map_err(known);
+    assert_eq!(refusal.err(), Some(Error::Corrupt));
+}
+
 /// The member replaces its files, and the alarm ends.
 async fn assert_repair(op: &Operator, member: usize, expected: &[KeyValue]) {
     op.await_replacement(member).await;
@@ -97,6 +102,7 @@ fn the_alarm_of_a_member_that_missed_the_conflict_ends_after_any_absence_and_res
                 op.restart(member);
             }
             wait(REACTION_MS).await;
+            assert_alarm(op).await;
             op.restart(5);
             wait(REACTION_MS).await;
             assert_repair(op, 4, &expected).await;
@@ -110,11 +116,28 @@ fn an_alarm_long_after_a_conflict_stays_even_if_the_cluster_was_idle() {
         let revision = store(op).await;
         op.falsify(3, revision).await;
         op.await_replacement(3).await;
+        let remembers = || op.disk(1).names().iter().any(|name| name == "recent-conflict");
+        assert!(remembers());
         wait(REACTION_MS).await;
+        assert!(!remembers());
         op.set_corrupt_alarm(2, AlarmAction::Activate).await;
         wait(REACTION_MS).await;
-        let refusal = op.api(1).await.kv().put(PutRequest::new("a", "")).await.map_err(known);
-        assert_eq!(refusal.err(), Some(Error::Corrupt));
+        assert_alarm(op).await;
+    });
+}
+
+#[test]
+fn a_fenced_leader_can_transfer_its_leadership() {
+    operate(1, settings(3, checked_each_second), async |op| {
+        let revision = store(op).await;
+        op.falsify(1, revision).await;
+        wait(REACTION_MS).await;
+        let request = MoveLeaderRequest { target_id: op.id(1) };
+        op.api(op.leader().unwrap()).await.maintenance().move_leader(request).await.unwrap();
+        assert!(op.status(1).await.errors.concat().contains("is fenced"));
+        let request = MoveLeaderRequest { target_id: op.id(2) };
+        op.api(1).await.maintenance().move_leader(request).await.unwrap();
+        assert_eq!(op.leader(), Some(2));
     });
 }
 

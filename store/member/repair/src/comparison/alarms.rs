@@ -8,6 +8,7 @@ use std::sync::{MutexGuard, PoisonError};
 
 use detcd_machine::{AlarmCommand, AlarmKind, Command, Requester};
 use detcd_runtime::Runtime;
+use detcd_state::CheckProgress;
 use openraft_rt::Instant;
 
 use super::Comparison;
@@ -17,8 +18,8 @@ use crate::divergence::alarm_for;
 
 /// The alarm stops all writes, so a majority first gets this many election timeouts to settle the dispute.
 const RAISE_AFTER: u32 = 2;
-/// The leader may raise an alarm late. So an alarm within this many election timeouts after a conflict, or after such an
-/// alarm, counts as caused by that conflict. etcd's checks may also blame a member that turns out to be right.
+/// The leader may raise an alarm late. So an alarm within this many election timeouts after a conflict or its last alarm
+/// counts as caused by that conflict. etcd's checks may also blame a member that turns out to be right.
 const END_WITHIN: u32 = 15;
 
 /// What the last survey has found.
@@ -52,7 +53,7 @@ impl<R: Runtime> Comparison<R> {
         let timeout = replica.config().election_timeout();
         let mut since = BTreeMap::<u64, R::Instant>::new();
         let (mut checked, mut conflict_at) = (BTreeSet::new(), R::Instant::now());
-        let (mut checked_alarm, mut awaits_check) = (0, false);
+        let (mut checked_alarm, mut has_asked) = (0, false);
         let is_member = |id: &u64| replica.cluster().members().iter().any(|it| it.id == *id);
         loop {
             // Any client can raise an alarm, and so can etcd's checks. Both change the applied index.
@@ -108,15 +109,17 @@ impl<R: Runtime> Comparison<R> {
             // A blamed member may have missed the conflict. Only a check after the alarm shows that its data is right.
             let blamed = &raised & &agreeing;
             if check_index > replica.state().last_corrupt_alarm() {
-                awaits_check = false;
-                for id in blamed {
-                    self.end_alarm(id).await;
+                for id in &blamed {
+                    self.end_alarm(*id).await;
                 }
-            } else if !blamed.is_empty() && sighted.is_empty() && !awaits_check {
-                // The leader asks only once, and a restart forgets that check.
-                awaits_check = true;
+            }
+            // The leader asks only once, and a restart forgets the index of that check.
+            let is_forgotten = replica.state().check_progress() == CheckProgress::Done { index: 0 };
+            let needs_check = is_forgotten && !blamed.is_empty() && sighted.is_empty();
+            if needs_check && !has_asked {
                 replica.evidence().change(|findings| findings.checks_wanted += 1);
             }
+            has_asked = needs_check;
         }
     }
 
