@@ -38,6 +38,8 @@ pub struct Options {
     pub healthy: Range<Micros>,
     /// The longest time that an answer or an event may take in that period.
     pub latency_max: Micros,
+    /// A call that walks a range of keys may take this long, even if that exceeds `latency_max`.
+    pub walk_time: Micros,
     /// Whether a write may be refused for the quota before there is an alarm.
     pub has_quota: bool,
     /// How long a simple token may be idle. A signed token is valid for twice this time.
@@ -440,12 +442,14 @@ fn check_service(call: &Call, options: &Options) -> Result<(), String> {
     // A renewal polls while the lease begins or ends.
     let may_wait = ["Compact", "LeaseKeepAlive"].contains(&call.method.name());
     let is_quick = Store::knows_refusals(call.method.name()) && !may_wait;
+    let walks = ["Range", "RangeStream", "DeleteRange", "Txn"].contains(&call.method.name());
+    let limit = options.latency_max.max(if walks { options.walk_time } else { 0 });
     match &call.answer {
         _ if !is_healthy || !is_quick => Ok(()),
         Some(Err(status)) if is_outage(status) => {
             Err(format!("fails with \"{}\" in a healthy cluster", status.message()))
         }
-        _ if call.end.time - call.begin.time > options.latency_max => {
+        _ if call.end.time - call.begin.time > limit => {
             Err("is slow in a healthy cluster".to_owned())
         }
         _ => Ok(()),

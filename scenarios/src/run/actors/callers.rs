@@ -118,7 +118,8 @@ impl Callers {
     ) -> u64 {
         let options = Options {
             healthy: micros(self.began + WARM_UP)..micros(self.end_of_health(plan, members)),
-            latency_max: micros(latency_max(&plan.cluster)),
+            latency_max: micros(LATENCY_MAX),
+            walk_time: micros(walk_time(&plan.cluster)),
             has_quota: plan.sets_quota(),
             token_ttl: token_ttl(&members.world, &plan.cluster).map(micros),
             state_loads: state_loads(members),
@@ -156,9 +157,8 @@ fn slowdown(plan: &Plan) -> f64 {
     plan.workload.pace.div_duration_f64(USUAL_PACE_MAX).max(1.0)
 }
 
-fn latency_max(cluster: &ClusterPlan) -> Duration {
-    let walk = cluster.sizes.chunk_rows.map(|rows| WALK_TIME_MAX.div_f64(rows as f64));
-    LATENCY_MAX.max(walk.unwrap_or_default())
+fn walk_time(cluster: &ClusterPlan) -> Duration {
+    cluster.sizes.chunk_rows.map_or(Duration::ZERO, |rows| WALK_TIME_MAX.div_f64(rows as f64))
 }
 
 fn is_fast(cluster: &ClusterPlan) -> bool {

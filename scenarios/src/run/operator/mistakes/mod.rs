@@ -177,7 +177,7 @@ impl CarelessOperator {
                 client.maintenance().status(StatusRequest {}).await.ok()?.into_inner().errors;
             let alarm = format!("memberID:{} ", self.members.id(member)?);
             if errors.iter().any(|it| it.contains("is fenced") || it.contains(&alarm)) {
-                return Some(member == odd);
+                return Some(member == odd || self.is_undecidable(odd));
             }
             let listed = client.lease().lease_leases(LeaseLeasesRequest {}).await.ok()?;
             Some(listed.get_ref().leases.iter().all(|lease| lease.id != LEASE))
@@ -186,11 +186,10 @@ impl CarelessOperator {
             (self.members.world.true_time() + self.limit, ATTEMPT + self.client.slack());
         for member in [odd].into_iter().chain(self.members.all()) {
             while !matches!(SimRuntime::timeout(patience, is_right(member)).await, Ok(Some(true))) {
-                let has_time = self.members.world.true_time() < deadline;
-                if !has_time && member != odd && !self.can_outvote(odd) {
-                    return Ok(());
+                if self.needs_snapshot(member) && self.is_undecidable(odd) {
+                    break;
                 }
-                require(has_time, || match member == odd {
+                require(self.members.world.true_time() < deadline, || match member == odd {
                     true => {
                         format!("member {odd} keeps another snapshot's data, and is not fenced")
                     }
@@ -206,14 +205,16 @@ impl CarelessOperator {
         Ok(())
     }
 
-    /// Whether a majority without `odd` can follow the leader's log. A fenced leader sends no snapshots, so a member
-    /// that needs one decides no dispute.
-    fn can_outvote(&self, odd: usize) -> bool {
+    /// Whether no majority can outvote `odd`. The leader is then fenced and sends no snapshots, so this lasts.
+    fn is_undecidable(&self, odd: usize) -> bool {
+        let witnesses = self.members.all().filter(|it| *it != odd && !self.needs_snapshot(*it));
+        2 * witnesses.count() <= self.members.all().count()
+    }
+
+    fn needs_snapshot(&self, member: usize) -> bool {
         let leader = self.members.leader().and_then(|leader| self.cluster().look(leader, 0));
-        let purged = leader.and_then(|view| view.raft.purged).unwrap_or(0);
-        let follows = |member| self.members.status(member).applied >= purged;
-        let witnesses = self.members.all().filter(|member| *member != odd && follows(*member));
-        2 * witnesses.count() > self.members.all().count()
+        let purged = leader.and_then(|view| view.raft.purged);
+        self.members.is_up(member) && Some(self.members.status(member).applied) < purged
     }
 
     /// A member with data ignores the flags that only a first start needs.
