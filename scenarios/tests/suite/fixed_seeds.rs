@@ -17,7 +17,8 @@ fn seeds_that_failed_pass() {
         55_010_774, 55_017_338, 55_018_764, 56_015_394, 58_001_620, 9_600_505,
     ];
     let long = long.map(|seed| (seed, swarm::long_plan(seed)));
-    // The plans are saved, because the generator changes. They get the swarm's name, which allows skipped steps.
+    // The files keep the original plans, because a seed gives another plan after a change of the generator. They run
+    // under the swarm's name, because only a random plan may skip steps.
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/suite/fixed_seeds");
     let saved = fs::read_dir(folder).unwrap().map(|file| {
         let path = file.unwrap().path();

@@ -78,8 +78,8 @@ impl CommittedKept {
         !self.ever_voters.is_empty() && !self.ever_voters.contains(&member)
     }
 
-    /// Whether a quorum of the other voters holds a committed entry that `is_enough`, compared with the last one of
-    /// `member`. By log matching, that quorum also holds all earlier committed entries.
+    /// Whether a quorum of the other voters passes `is_enough`. That function gets the last committed entry of a voter,
+    /// and that of `member`. By log matching, a voter also holds all earlier committed entries.
     fn others_hold(
         &self,
         member: MemberId,

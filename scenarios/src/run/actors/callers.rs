@@ -24,7 +24,8 @@ const GROUPS_OF_ONE_MEMBER: u32 = 400;
 const USUAL_PACE_MAX: Duration = Duration::from_millis(250);
 /// Without faults, fast machines answer within this time. It is shorter than a heartbeat and than most timers.
 const LATENCY_MAX: Duration = Duration::from_millis(90);
-/// The limit with `chunk-rows 1`. A deletion with previous values walks the index twice, and each chunk takes 1 ms.
+/// How long a call may walk the index if a chunk has only one row. Each chunk takes 1 ms, and a deletion that returns
+/// previous values walks the index twice.
 const WALK_TIME_MAX: Duration = Duration::from_millis(200);
 /// After the first election, members publish their names and agree on a version.
 const WARM_UP: Duration = Duration::from_millis(200);

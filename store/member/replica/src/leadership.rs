@@ -109,7 +109,7 @@ impl<'a, R: Runtime> Leadership<'a, R> {
             .map_err(stopped)?;
         let moved = async {
             loop {
-                // A former leader may learn of a term that the target no longer leads. A read index needs a quorum.
+                // This report may be outdated, so ask for a read index. Only a leader with a quorum can give one.
                 if leader_of(&metrics.borrow_and_update()) == Some(target) {
                     self.replica.inner.reads.read_index().await?;
                     if self.leader() == Some(target) {

@@ -84,7 +84,7 @@ fn an_outvoted_member_is_replaced_even_if_it_leads_but_not_for_a_false_alarm() {
     }
 }
 
-/// The alarm stands for one from etcd's checks, which may blame a member that has the right data.
+/// etcd's checks may blame a member that has the right data. Here, a client raises such an alarm.
 #[test]
 fn the_alarm_of_a_member_that_missed_the_conflict_ends_after_any_absence_and_restart() {
     for restarted in [3, 4] {

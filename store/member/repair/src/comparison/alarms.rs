@@ -18,8 +18,8 @@ use crate::divergence::alarm_for;
 
 /// The alarm stops all writes, so a majority first gets this many election timeouts to settle the dispute.
 const RAISE_AFTER: u32 = 2;
-/// The leader may raise an alarm late. So an alarm within this many election timeouts after a conflict or its last alarm
-/// counts as caused by that conflict. etcd's checks may also blame a member that turns out to be right.
+/// A member remembers a conflict for this many election timeouts after the conflict and its alarms have ended. The
+/// leader may raise an alarm late, and etcd's checks may blame a member that turns out to be right.
 const END_WITHIN: u32 = 15;
 
 /// What the last survey has found.
@@ -88,7 +88,7 @@ impl<R: Runtime> Comparison<R> {
                 conflict_at = R::Instant::now();
                 continue;
             }
-            // Only a survey wakes this loop and stores the findings, and an idle cluster would make none.
+            // Request surveys even in an idle cluster, because only a survey wakes this loop and stores the findings.
             self.is_unsettled.store(true, Relaxed);
             // Without a leader, the member cannot know the alarms. A blamed member may take any time to answer.
             if has_conflict
@@ -113,7 +113,8 @@ impl<R: Runtime> Comparison<R> {
                     self.end_alarm(*id).await;
                 }
             }
-            // The leader asks only once, and a restart forgets the index of that check.
+            // After a restart, this member cannot tell whether its last check came after the alarm. The leader requests
+            // only one check per alarm, so this member must request another.
             let is_forgotten = replica.state().check_progress() == CheckProgress::Done { index: 0 };
             let needs_check = is_forgotten && !blamed.is_empty() && sighted.is_empty();
             if needs_check && !has_asked {
