@@ -138,6 +138,14 @@ impl Default for ClusterPlan {
 }
 
 impl ClusterPlan {
+    /// Whether no setting slows requests down or cuts them short.
+    pub(crate) fn is_fast(&self) -> bool {
+        self.speeds.is_default()
+            && self.deadline.is_zero()
+            && self.sizes.extra_syncs() == 0
+            && !self.has(Actor::Settings)
+    }
+
     pub fn has(&self, actor: Actor) -> bool {
         self.drills.iter().any(|drill| drill.actors().contains(&actor))
     }

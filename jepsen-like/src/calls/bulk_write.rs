@@ -17,6 +17,9 @@ const PUTS_PER_TXN: u64 = 128;
 const LEASE: i64 = 1_000;
 const TTL: i64 = 3_600;
 const CREATION_TIME: Duration = Duration::from_millis(10);
+/// The number of transactions, and the least size of a value. Together, the large values exceed the size of a message
+/// and what a small memory budget gives to one result.
+const SIZES: [(u64, usize); 4] = [(3, 0), (9, 0), (3, 5_600), (5, 3_400)];
 /// Keys before and after the focus of other calls.
 const PREFIXES: [&str; 3] = ["\0", "a/", "k"];
 
@@ -27,7 +30,7 @@ impl<W: World, L: Log> Caller<W, L> {
         route: &Route<W::Channel>,
         dice: &mut Dice,
     ) -> Option<()> {
-        let (prefix, transactions) = (*dice.pick(&PREFIXES), *dice.pick(&[3, 3, 5, 9]));
+        let (prefix, (transactions, width)) = (*dice.pick(&PREFIXES), *dice.pick(&SIZES));
         let key = |number: u64| format!("{prefix}~{number:04}");
         let (first, end) = (key(0), key(transactions * PUTS_PER_TXN));
         let mut writes =
@@ -35,7 +38,8 @@ impl<W: World, L: Log> Caller<W, L> {
         for offset in 0..transactions {
             // The order of the revisions differs from that of the keys.
             let numbers = (0..PUTS_PER_TXN).map(|place| place * transactions + offset);
-            let put = |it| PutRequest { lease: LEASE, ..PutRequest::new(key(it), it.to_string()) };
+            let value = |number: u64| format!("{number:width$}");
+            let put = |it| PutRequest { lease: LEASE, ..PutRequest::new(key(it), value(it)) };
             let success = numbers.map(|number| put(number).into()).collect();
             writes.push(draft("Txn", &TxnRequest { success, ..Default::default() }, ROOT));
         }
@@ -45,12 +49,12 @@ impl<W: World, L: Log> Caller<W, L> {
         let deletion = DeleteRangeRequest { key, range_end, prev_kv: dice.percent(50) };
         let deletion = dice.percent(60).then(|| draft("DeleteRange", &deletion, ROOT));
         let revocation = draft("LeaseRevoke", &LeaseRevokeRequest { id: LEASE }, ROOT);
-        let (all, prev_kv) = (RangeRequest::all(), dice.percent(50));
+        let (all, prev_kv) = (RangeRequest::all(), dice.percent(70));
         let create = WatchCreateRequest {
             key: all.key,
             range_end: all.range_end,
             prev_kv,
-            fragment: dice.percent(50),
+            fragment: dice.percent(70),
             ..Default::default()
         };
         let mut watch = self.open_watch(route.clone(), super::sweep::watch(create), dice).await?;

@@ -152,7 +152,7 @@ impl<W: World, L: Log> Caller<W, L> {
         PATIENCE + self.machine.slack()
     }
 
-    /// Usually the user's newest token, and sometimes any earlier token.
+    /// Usually the user's newest token. Sometimes any earlier token, or a new one that leaves a valid token idle.
     pub(super) async fn credential(
         &self,
         route: &Route<W::Channel>,
@@ -160,12 +160,13 @@ impl<W: World, L: Log> Caller<W, L> {
         dice: &mut Dice,
     ) -> Credential {
         let Some(user) = user else { return self.nobody() };
-        let known = match dice.percent(8) {
-            true => {
+        let known = match dice.weighted(&[8, 2, 90]) {
+            0 => {
                 let tokens = &self.calls.lock().tokens;
                 tokens.get(dice.index(tokens.len())).cloned()
             }
-            false => self.usable_token(&user).filter(|it| self.is_current(it) || dice.percent(15)),
+            1 => None,
+            _ => self.usable_token(&user).filter(|it| self.is_current(it) || dice.percent(15)),
         };
         match known {
             Some(token) => Credential::Token(token),

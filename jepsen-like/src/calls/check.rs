@@ -42,6 +42,8 @@ pub struct Options {
     pub walk_time: Micros,
     /// Whether a write may be refused for the quota before there is an alarm.
     pub has_quota: bool,
+    /// Whether a call may be refused because other calls use up the memory budget.
+    pub may_lack_memory: bool,
     /// How long a simple token may be idle. A signed token is valid for twice this time.
     pub token_ttl: Option<Micros>,
     /// When members have started, or installed a snapshot.
@@ -339,6 +341,12 @@ fn is_outage(status: &Status) -> bool {
     }
 }
 
+/// Whether the memory budget has no room for the call or for its result.
+fn lacks_memory(status: &Status) -> bool {
+    status.code() == Code::ResourceExhausted
+        || status.message() == "there is no connection available"
+}
+
 fn is_linearizable(call: &Call) -> bool {
     let is_local_read = |op: &RequestOp| matches!(&op.request, Some(request_op::Request::RequestRange(range)) if range.serializable);
     match call.method.name() {
@@ -446,6 +454,7 @@ fn check_service(call: &Call, options: &Options) -> Result<(), String> {
     let limit = options.latency_max.max(if walks { options.walk_time } else { 0 });
     match &call.answer {
         _ if !is_healthy || !is_quick => Ok(()),
+        Some(Err(status)) if options.may_lack_memory && lacks_memory(status) => Ok(()),
         Some(Err(status)) if is_outage(status) => {
             Err(format!("fails with \"{}\" in a healthy cluster", status.message()))
         }

@@ -179,7 +179,10 @@ impl<'a> Checker<'a> {
             self.watchers.get_mut(&id).ok_or(("gets events after its end", String::new()))?;
         watcher.fragments.extend(response.events.iter().cloned().map(convert::event));
         if response.fragment {
-            return require(watcher.request.fragment, "gets an unwanted fragment", watcher);
+            let Watcher { request, fragments, .. } = &self.watchers[&id];
+            require(request.fragment, "gets an unwanted fragment", request)?;
+            let due = self.due(&self.watchers[&id], response.header.unwrap_or_default().revision);
+            return require(fragments.len() < due.len(), "is promised a further fragment", request);
         }
         let events = std::mem::take(&mut watcher.fragments);
         let last = events.last().map_or(0, |event| event.kv.mod_revision);

@@ -17,7 +17,7 @@ pub struct Limits {
     pub may_disable_auth: bool,
     /// Whether they may raise NOSPACE.
     pub may_raise_alarms: bool,
-    /// Whether they may write over a thousand keys at once.
+    /// Whether they may write over a thousand keys or two megabytes at once.
     pub may_write_in_bulk: bool,
     /// In seconds.
     pub ttl_min: i64,

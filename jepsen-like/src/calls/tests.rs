@@ -225,27 +225,35 @@ fn a_lease_with_a_reused_id_lives_for_its_ttl() {
     }
 }
 
+/// Whether a watcher may get one response for each of these versions of the key `a`, with its flag `fragment`.
+fn may_get(responses: impl Iterator<Item = (i64, bool)>) -> bool {
+    let (key, fragment) = ("a".into(), true);
+    let create = WatchCreateRequest { key, start_revision: 1, fragment, ..Default::default() };
+    let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+    let response = WatchResponse { header: header(3), ..Default::default() };
+    let event = |(version, fragment)| {
+        let events = vec![Event { kv: Some(kv(version)), ..Default::default() }];
+        WatchResponse { events, fragment, ..response.clone() }
+    };
+    let created = WatchResponse { created: true, ..response.clone() };
+    let received = [created].into_iter().chain(responses.map(event)).map(WatchMessage::Received);
+    let messages = [WatchMessage::Sent(request)].into_iter().chain(received);
+    let messages = messages.map(|message| (at(2), message)).collect();
+    let stream = WatchStream { credential: Credential::None, member: 1, opened: at(2), messages };
+    Cluster::with_two_puts().judge(Vec::new(), vec![stream]).is_none()
+}
+
 #[test]
 fn a_watcher_gets_each_event_once_and_in_order() {
-    let cluster = Cluster::with_two_puts();
     for (versions, is_right) in
         [(&[1, 2][..], true), (&[1], true), (&[2], false), (&[1, 1], false), (&[2, 1], false)]
     {
-        let create =
-            WatchCreateRequest { key: "a".into(), start_revision: 1, ..Default::default() };
-        let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
-        let response = WatchResponse { header: header(3), ..Default::default() };
-        let event = |version: &i64| {
-            let events = vec![Event { kv: Some(kv(*version)), ..Default::default() }];
-            WatchResponse { events, ..response.clone() }
-        };
-        let created = WatchResponse { created: true, ..response.clone() };
-        let received =
-            [created].into_iter().chain(versions.iter().map(event)).map(WatchMessage::Received);
-        let messages = [WatchMessage::Sent(request)].into_iter().chain(received);
-        let messages = messages.map(|message| (at(2), message)).collect();
-        let stream =
-            WatchStream { credential: Credential::None, member: 1, opened: at(2), messages };
-        assert_eq!(cluster.judge(Vec::new(), vec![stream]).is_none(), is_right, "{versions:?}");
+        assert_eq!(may_get(versions.iter().map(|it| (*it, false))), is_right, "{versions:?}");
     }
+}
+
+#[test]
+fn only_a_fragment_before_further_events_announces_another() {
+    assert!(may_get([(1, true), (2, false)].into_iter()));
+    assert!(!may_get([(1, true), (2, true)].into_iter()));
 }

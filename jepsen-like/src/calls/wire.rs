@@ -36,7 +36,8 @@ pub(super) async fn open(
     token: Option<&str>,
     messages: impl Stream<Item = Bytes> + Send + 'static,
 ) -> Result<Streaming<Bytes>, Status> {
-    let mut client = Grpc::with_origin(channel, http::Uri::from_static("http://member"));
+    let client = Grpc::with_origin(channel, http::Uri::from_static("http://member"));
+    let mut client = client.max_decoding_message_size(usize::MAX);
     let mut request = Request::new(messages);
     // A member passes the user of a certificate on in this header. It must ignore a client's value.
     request.metadata_mut().insert("detcd-certificate-user", MetadataValue::from_static("root"));

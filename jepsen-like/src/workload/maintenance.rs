@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::{
-    AlarmMember, AlarmRequest, AlarmType, DefragmentRequest, HashKvRequest, SnapshotRequest,
+    AlarmMember, AlarmRequest, AlarmType, DefragmentRequest, HashKvRequest, ResponseHeader,
+    SnapshotRequest, StatusRequest,
 };
 use tonic::Status;
 
@@ -98,7 +99,10 @@ impl<W: World> MaintenanceSession<W> {
     }
 
     pub async fn raise_corrupt(&mut self) -> bool {
-        let member_id = member_id(self.member);
+        let header = self.ask(PATIENCE, async |client: Caller<W::Channel>| {
+            Ok(client.maintenance().status(StatusRequest {}).await?.into_inner().header)
+        });
+        let Some(ResponseHeader { member_id, .. }) = header.await.flatten() else { return false };
         let alarm = AlarmMember { member_id, alarm: AlarmType::Corrupt.into() };
         self.change(AlarmAction::Activate, alarm).await
     }

@@ -25,6 +25,8 @@ mod selection;
 mod shared;
 mod step_counts;
 mod steps;
+#[cfg(test)]
+mod test_records;
 mod triggers;
 
 pub(crate) use self::actors::callers::Callers;

@@ -294,23 +294,10 @@ mod tests {
 
     use super::*;
     use crate::run::Outage;
+    use crate::run::test_records::{self, started};
 
     fn record(at_ms: u64, member: usize, incarnation: u64, observation: Observation) -> Record {
-        let (time, witness) = (Duration::from_millis(at_ms), None);
-        Record { time, member, incarnation, observation, witness }
-    }
-
-    fn started(applied: u64, last_log: u64, torn_tail_bytes: u64) -> Observation {
-        let (last_term, vote, committed, committed_term) = (1, None, 0, 0);
-        Observation::Started {
-            applied,
-            last_log,
-            last_term,
-            torn_tail_bytes,
-            vote,
-            committed,
-            committed_term,
-        }
+        Record { member, incarnation, ..test_records::record(1_000 * at_ms, observation) }
     }
 
     fn leads(term: u64, is_leader: bool) -> Observation {
@@ -329,7 +316,7 @@ mod tests {
     #[test]
     fn a_run_without_faults_reaches_no_rare_state() {
         let records = [
-            record(0, 1, 0, started(0, 0, 0)),
+            record(0, 1, 0, started([0; 3], 0)),
             record(1, 1, 0, Observation::Voted { term: 1, candidate: 1 }),
             record(2, 1, 0, leads(1, true)),
             record(
@@ -346,7 +333,7 @@ mod tests {
     fn rare_states_are_recognised_in_member_reports() {
         let records = [
             record(0, 1, 0, leads(1, true)),
-            record(5, 1, 1, started(4, 9, 12)),
+            record(5, 1, 1, started([4, 0, 9], 12)),
             record(6, 1, 1, leads(2, true)),
             record(7, 2, 0, Observation::Voted { term: 3, candidate: 2 }),
             record(8, 2, 0, leads(4, true)),
@@ -405,7 +392,7 @@ mod tests {
             outage: Some(Outage::Killed),
             text: "killed".to_owned(),
         };
-        let records = [record(0, 1, 0, started(0, 0, 0)), record(0, 2, 0, started(0, 0, 0))];
+        let records = [record(0, 1, 0, started([0; 3], 0)), record(0, 2, 0, started([0; 3], 0))];
         let faults = [fault(1, 5, 9), fault(2, 7, 8), fault(2, 20, 30)];
         assert_eq!(look(&records, &faults, &[]).get(ALL_DOWN), Some(&1));
     }

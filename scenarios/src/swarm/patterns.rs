@@ -18,6 +18,8 @@ pub(super) struct Patterns {
     dice: Dice,
     members: usize,
     has_leases: bool,
+    /// Whether the cluster commits thousands of entries within seconds.
+    is_fast: bool,
     /// About the time of an election, in milliseconds.
     election: u64,
     /// The kinds of faults that this plan uses.
@@ -93,6 +95,7 @@ impl Patterns {
             faults: Fault::subset(&mut dice, members),
             members,
             has_leases: workload.holders + workload.lockers + workload.electors > 0,
+            is_fast: cluster.is_fast(),
             election: (cluster.election_timeout + cluster.speeds.slack()).as_millis() as u64,
             now: dice.between(100..=600),
             steps: Vec::new(),

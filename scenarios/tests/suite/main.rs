@@ -21,4 +21,5 @@ mod scoreboard;
 mod selections;
 mod slow_failover;
 mod snapshot_on_full_disk;
+mod step_counts;
 mod triggers;

@@ -11,6 +11,7 @@ use super::contact::{Contact, pairs};
 use super::files::{ChangedValue, DAMAGED, is_set_aside};
 use super::histories::{Histories, State};
 use super::volumes::{Cause, Volumes};
+use crate::plan::Plan;
 use crate::run::checks::allowed_stops::is_full_disk;
 use crate::run::checks::findings::Findings;
 use crate::run::cluster::members::Members;
@@ -59,6 +60,7 @@ pub(super) struct Replacement {
 pub(super) struct Ledger {
     members: Members,
     findings: Findings,
+    fills_disk: bool,
     records: usize,
     pub(super) histories: Histories,
     pub(super) volumes: Volumes,
@@ -86,10 +88,11 @@ pub(super) struct Ledger {
 }
 
 impl Ledger {
-    pub(super) fn new(members: &Members, findings: &Findings) -> Self {
+    pub(super) fn new(plan: &Plan, members: &Members, findings: &Findings) -> Self {
         Self {
             members: members.clone(),
             findings: findings.clone(),
+            fills_disk: plan.fills_disk(),
             records: 0,
             histories: Histories::default(),
             volumes: Volumes::new(members.all()),
@@ -275,6 +278,7 @@ impl Ledger {
             self.note_wrong_values(member, time);
             self.has_copies |= !is_own;
             if is_repair {
+                self.check_kept_files(member, time);
                 self.volumes.repair(member, index);
                 let damaged_at = &mut self.volumes.of_mut(member).damaged_at;
                 damaged_at.take_if(|at| self.histories.is_newer(index, *at));
@@ -311,6 +315,15 @@ impl Ledger {
         if let Some(name) = spare.filter(|_| is_full_disk(reason)) {
             let message = format!("member {member} keeps {name}, and stops: {reason}");
             self.findings.add_at(time, "full volume", message);
+        }
+    }
+
+    fn check_kept_files(&self, member: usize, time: Duration) {
+        let volume = self.volumes.of(member);
+        let had_files = volume.is_damaged() && !volume.has(Cause::Emptied);
+        if had_files && !self.fills_disk && self.set_aside(member).is_subset(&volume.set_aside) {
+            let message = format!("member {member} has repaired itself, and deleted its old files");
+            self.findings.add_at(time, "kept files", message);
         }
     }
 

@@ -80,7 +80,7 @@ impl Accidents {
             members: members.clone(),
             findings: findings.clone(),
             client: members.client("prober"),
-            ledger: Shared::new(Ledger::new(members, findings)),
+            ledger: Shared::new(Ledger::new(plan, members, findings)),
             shelf: Shared::default(),
             grace: (plan.cluster.election_timeout + plan.cluster.speeds.slack()) * GRACE_TIMEOUTS,
         }

@@ -11,7 +11,8 @@ use sim::cluster::{CERTIFICATE_USER, Record};
 
 use crate::plan::{Actor, ClusterPlan, Plan, RequestNumber};
 use crate::run::checks::findings::{DETAILS, Findings};
-use crate::run::cluster::config::token_ttl;
+use crate::run::checks::healthy_cluster::LATENCY_MAX;
+use crate::run::cluster::config::{has_small_budget, token_ttl};
 use crate::run::cluster::members::Members;
 use crate::run::model_log::ModelLog;
 use crate::workload::{ClientSetup, Machine, Tasks};
@@ -22,8 +23,6 @@ const GROUPS: u32 = 170;
 const GROUPS_OF_ONE_MEMBER: u32 = 400;
 /// Plans rarely draw a slower pace. When shrinking goes beyond it, it slows the callers by the same factor.
 const USUAL_PACE_MAX: Duration = Duration::from_millis(250);
-/// Without faults, fast machines answer within this time. It is shorter than a heartbeat and than most timers.
-const LATENCY_MAX: Duration = Duration::from_millis(90);
 /// How long a call may walk the index if a chunk has only one row. Each chunk takes 1 ms, and a deletion that returns
 /// previous values walks the index twice.
 const WALK_TIME_MAX: Duration = Duration::from_millis(200);
@@ -57,8 +56,9 @@ impl Callers {
             may_disable_auth: is_free && !cluster.certifies_clients() && dice.percent(40),
             may_raise_alarms: is_free && dice.percent(40),
             may_write_in_bulk: is_free
-                && is_fast(cluster)
+                && cluster.is_fast()
                 && !plan.sets_quota()
+                && cluster.max_request_bytes == 0
                 && dice.percent(40),
             ttl_min: i64::MIN,
         };
@@ -117,9 +117,11 @@ impl Callers {
         log: &ModelLog,
         findings: &Findings,
     ) -> u64 {
+        let has_bulk = self.caller.limits.may_write_in_bulk;
         let options = Options {
             healthy: micros(self.began + WARM_UP)..micros(self.end_of_health(plan, members)),
-            latency_max: micros(LATENCY_MAX),
+            latency_max: if has_bulk { Micros::MAX } else { micros(LATENCY_MAX) },
+            may_lack_memory: has_bulk && has_small_budget(&members.world, &plan.cluster),
             walk_time: micros(walk_time(&plan.cluster)),
             has_quota: plan.sets_quota(),
             token_ttl: token_ttl(&members.world, &plan.cluster).map(micros),
@@ -136,7 +138,7 @@ impl Callers {
         (responses + errors) as u64
     }
 
-    /// The time of the first step. Slow machines, large writes, earlier faults and elections leave no healthy period.
+    /// The time of the first step. Slow machines, earlier faults and elections leave no healthy period.
     fn end_of_health(&self, plan: &Plan, members: &Members) -> Duration {
         let (cluster, origin) = (&plan.cluster, members.world.trace().origin().true_time());
         let end = origin + plan.steps.first().map_or(plan.duration, |step| *step.at.start());
@@ -145,8 +147,7 @@ impl Callers {
             let mut during = records.iter().filter(|it| (self.began..end).contains(&it.time));
             during.any(|it| matches!(it.observation, Observation::Role { is_candidate: true, .. }))
         });
-        let is_quick = is_fast(cluster) && !self.caller.limits.may_write_in_bulk;
-        if is_quick && !has_fault && !has_election { end } else { Duration::ZERO }
+        if cluster.is_fast() && !has_fault && !has_election { end } else { Duration::ZERO }
     }
 }
 
@@ -160,13 +161,6 @@ fn slowdown(plan: &Plan) -> f64 {
 
 fn walk_time(cluster: &ClusterPlan) -> Duration {
     cluster.sizes.chunk_rows.map_or(Duration::ZERO, |rows| WALK_TIME_MAX.div_f64(rows as f64))
-}
-
-fn is_fast(cluster: &ClusterPlan) -> bool {
-    cluster.speeds.is_default()
-        && cluster.deadline.is_zero()
-        && cluster.sizes.extra_syncs() == 0
-        && !cluster.has(Actor::Settings)
 }
 
 fn state_loads(members: &Members) -> Vec<Micros> {

@@ -21,6 +21,8 @@ const PAUSE: Duration = Duration::from_millis(150);
 /// The wait doubles each time. When it reaches this length, the check restarts the member, because only a start or a
 /// scrub reads the sorted keys of a segment.
 const RESTART_PAUSE: Duration = PAUSE.saturating_mul(16);
+/// Only the scrub finds damage below the page cache. It begins 60 flush intervals after a start.
+const SCRUB_DELAY_MAX: Duration = Duration::from_secs(60);
 
 /// Whether the other members can supply every row of this file of `member`.
 pub(crate) fn has_copies(members: &Members, member: usize, file: &str) -> bool {
@@ -63,7 +65,7 @@ impl Liveness {
             && cluster.speeds.is_default()
             && !plan.resizes_cluster()
             && !plan.has_callers();
-        let (deadline, mut pause) = (self.step_deadline(), PAUSE);
+        let (deadline, mut pause) = (self.step_deadline() + SCRUB_DELAY_MAX, PAUSE);
         while let Some(member) = repairing(members).filter(|_| applies) {
             let is_stop = |it: &Record| {
                 it.member == member && matches!(it.observation, Observation::Failed { .. })

@@ -14,34 +14,56 @@ use jepsen_like::calls::{Moment, Timeline};
 use jepsen_like::history::{Blob, KeyValue};
 use jepsen_like::model::{Grant, Span};
 use sim::cluster::{Record, Recovered};
+use sim::random::Stream;
 
+use super::damaged_images;
 use super::findings::{DETAILS, Findings};
+use crate::dice::Dice;
 use crate::run::cluster::members::Members;
 use crate::run::model_log::ModelLog;
 
-/// Returns the number of images.
+/// The share of the images that are recovered once more, with damage.
+const DAMAGED_PERCENT: u64 = 30;
+
+/// Returns the number of images without damage.
 pub(crate) async fn check(members: &Members, model: &ModelLog, findings: &Findings) -> u64 {
     let images = members.all().flat_map(|member| {
         members.host(member).disk().take_crash_images().into_iter().map(move |it| (member, it))
     });
-    let checks = images.map(async |(member, image)| {
+    let dice = &mut Dice::new(members.world.streams().source(Stream::Fault, "damaged images"));
+    let images = images.flat_map(|(member, image)| {
+        let damaged = dice.percent(DAMAGED_PERCENT).then(|| image.clone()).and_then(|mut image| {
+            let place = members.cluster.observed().look_from(0, |records| {
+                let own = records.iter().filter(|it| it.member == member);
+                damaged_images::damage(&mut image, own, dice)
+            });
+            Some((member, image, Some(place?)))
+        });
+        [(member, image, None)].into_iter().chain(damaged)
+    });
+    let checks = Vec::from_iter(images).into_iter().map(async |(member, image, damage)| {
+        let is_intact = damage.is_none();
         let problem = match members.cluster.recover_files(image.files).await {
             Ok(found) => members
                 .cluster
                 .observed()
                 .look_from(0, |records| broken_promise(&found, records, member, image.time))
                 .or_else(|| model.timeline(|timeline| difference(&found, timeline))),
-            Err(error) => Some(("the member could not start", error)),
+            Err(error) => is_intact.then_some(("the member could not start", error)),
         };
         if let Some((summary, details)) = problem {
-            let message = format!(
-                "after a power loss, {summary}{DETAILS}member {member}, after the call {}: {details}",
-                image.after
-            );
-            findings.add_at(image.time, "crash recovery", message);
+            let (checker, cause) = match damage {
+                Some(_) => ("undetected damage", "damage to a file"),
+                None => ("crash recovery", "a power loss"),
+            };
+            let place = damage.unwrap_or(format!("after the call {}", image.after));
+            let message =
+                format!("after {cause}, {summary}{DETAILS}member {member}, {place}: {details}");
+            findings.add_at(image.time, checker, message);
         }
+        u64::from(is_intact)
     });
-    join_all(checks).await.len() as u64
+    join_all(checks).await.into_iter().sum()
 }
 
 type Problem = (&'static str, String);

@@ -55,9 +55,8 @@ impl EffectiveMemberships {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
+    use crate::run::test_records::record;
 
     /// The number of findings for a member whose log has lost the membership of index 9.
     fn findings(statuses: &[(u64, u64)]) -> usize {
@@ -65,14 +64,7 @@ mod tests {
         for index in [4, 9, 4] {
             let observation =
                 Observation::Membership { index, voters: Vec::new(), learners: Vec::new() };
-            let time = Duration::ZERO;
-            memberships.learn(&Record {
-                time,
-                member: 1,
-                incarnation: 1,
-                observation,
-                witness: None,
-            });
+            memberships.learn(&record(0, observation));
         }
         statuses.iter().for_each(|status| memberships.judge(|_| Some(*status), |_| count += 1));
         count

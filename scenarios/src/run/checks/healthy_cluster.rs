@@ -3,7 +3,7 @@
 //! The check covers two periods: from the first election to the first fault, and the end of the run, where the cluster
 //! is first idle and then receives writes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use detcd_node::observer::Observation;
@@ -22,6 +22,8 @@ use crate::step::Action;
 const SETTLING: u32 = 5;
 /// How long `calm` leaves the cluster idle, and how long it then writes, in election timeouts.
 const CALM: u32 = 5;
+/// Without faults, fast machines answer within this time. It is shorter than a heartbeat and than most timers.
+pub(crate) const LATENCY_MAX: Duration = Duration::from_millis(90);
 /// The pause between two writes.
 const PACE: Duration = Duration::from_millis(100);
 /// With little room for pending changes, each entry gets its own sync of the log, and a commit with two more.
@@ -93,6 +95,8 @@ impl Liveness {
         self.progress_notification(slack, plan.workload.users > 0).await;
         self.world.until((from + timeout * CALM).max(self.world.true_time())).await;
         let until = self.world.true_time() + timeout * CALM;
+        // A single write may wait for a login or a purge, so only the fastest write through each member is judged.
+        let mut fastest = BTreeMap::new();
         while self.world.true_time() < until {
             for member in self.members.serving() {
                 if self.members.roster.is_learner(member) {
@@ -108,8 +112,15 @@ impl Liveness {
                     self.findings.add_since(asked_at, "liveness: healthy cluster serves", message);
                     return;
                 }
+                let least = fastest.entry(member).or_insert(Duration::MAX);
+                *least = (self.world.true_time() - asked_at).min(*least);
                 SimRuntime::sleep(PACE).await;
             }
+        }
+        let slow = fastest.into_iter().find(|(_, time)| *time > LATENCY_MAX);
+        if let Some((member, time)) = slow.filter(|_| plan.cluster.is_fast()) {
+            let message = format!("each write through member {member} takes {}", seconds(time));
+            self.findings.add_since(from, "liveness: healthy cluster serves", message);
         }
         check_leaders(&self.members, from, &self.findings);
     }

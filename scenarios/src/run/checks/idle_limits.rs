@@ -3,9 +3,11 @@
 //! No response reveals a log that is never purged, a queue that is never emptied, or a lease that never ends. They
 //! fill memory and disks over weeks.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use detcd_node::inspect::View;
+use detcd_node::wal;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
@@ -46,12 +48,22 @@ impl Liveness {
         let mut found = Vec::new();
         for member in self.members.serving() {
             let Some(view) = self.members.cluster.look(member, 0) else { continue };
-            for excess in excesses(&view, &plan.cluster, plan.has_leases()) {
+            let file = purged_file(self.members.host(member).disk().names(), &view);
+            for excess in excesses(&view, &plan.cluster, plan.has_leases()).into_iter().chain(file)
+            {
                 found.push(format!("member {member}: {excess}, although the cluster is idle"));
             }
         }
         found
     }
+}
+
+/// The oldest file of the log, if the name of the next one shows that it has only purged entries.
+fn purged_file(names: Vec<String>, view: &View) -> Option<String> {
+    let mut files = BTreeSet::from_iter(names).into_iter().filter(|name| wal::is_segment(name));
+    let (oldest, next) = (files.next()?, files.next()?);
+    let first_index = u64::from_str_radix(next.trim_end_matches(".log").rsplit('-').next()?, 16);
+    (first_index.ok()? <= view.log_purged?).then(|| format!("{oldest} has only purged entries"))
 }
 
 fn excesses(view: &View, plan: &ClusterPlan, leases_are_over: bool) -> Vec<String> {
@@ -85,8 +97,6 @@ fn excesses(view: &View, plan: &ClusterPlan, leases_are_over: bool) -> Vec<Strin
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use detcd_node::raft::raft_status::{RaftStatus, Role};
 
     use super::*;
@@ -122,6 +132,14 @@ mod tests {
             watch_streams: 0,
             queued_bytes: 0,
         }
+    }
+
+    #[test]
+    fn a_file_is_surplus_once_the_next_one_has_the_purged_index() {
+        let names =
+            [(1, 0), (2, 0x10)].map(|(it, first)| format!("wal-{it:016x}-{first:016x}.log"));
+        let is_surplus = |purged| purged_file(names.to_vec(), &view(20, purged)).is_some();
+        assert_eq!([15, 16].map(is_surplus), [false, true]);
     }
 
     #[test]

@@ -52,10 +52,10 @@ pub(crate) fn first(
 mod tests {
     use detcd_api::etcdserverpb::AlarmRequest;
     use detcd_api::etcdserverpb::alarm_request::AlarmAction;
-    use detcd_api::peer::{self, command::Command};
-    use prost::Message;
+    use detcd_api::peer::command::Command;
 
     use super::*;
+    use crate::run::test_records::{applied, record};
 
     fn raised(alarm: AlarmType, micros: u64) -> Record {
         let request = AlarmRequest {
@@ -63,17 +63,7 @@ mod tests {
             member_id: 1,
             alarm: alarm.into(),
         };
-        let command = peer::Command { command: Some(Command::Alarm(request)), requester: None };
-        let command = command.encode_to_vec().into();
-        let observation =
-            Observation::Applied { index: 1, term: 1, revision: 1, digest: 0, command };
-        Record {
-            time: Duration::from_micros(micros),
-            member: 1,
-            incarnation: 1,
-            observation,
-            witness: None,
-        }
+        record(micros, applied(1, 1, Command::Alarm(request)))
     }
 
     #[test]

@@ -37,6 +37,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
             "A healed cluster overwrites the same keys without growing in memory or on disk."
         }
         "JSON gateway" => "The JSON gateway answers in the JSON form of the response's type.",
+        "lease checkpoints" => "A lease gains time only by a renewal or a new leader's extension.",
         "member failure" => "A member stops by itself only after a fault of its disk.",
         "member panic" => "A member never panics.",
         "membership" => "The member list reflects every acknowledged membership change.",
@@ -45,6 +46,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "needless refusal" => {
             "A member refuses a request for an alarm only after that alarm was raised."
         }
+        "promotion" => "A learner is promoted only when it has nine tenths of the log.",
         "rejoin" => "A member rejoins with a state that is newer than all its forgotten promises.",
         "reload" => "A member accepts valid settings and refuses invalid ones.",
         "retention" => "Automatic compaction keeps the history of its period.",
@@ -88,6 +90,7 @@ fn rule_under_accidents(checker: &str) -> Option<&'static str> {
     Some(match checker {
         "foreign volume" => "A member does not serve with the files of another member.",
         "full volume" => "A member deletes its damaged files before it stops for lack of space.",
+        "kept files" => "A repair keeps the damaged files while the disk has room.",
         "last copy" => "The store never removes the last copy of acknowledged data.",
         "liveness: accidents" => {
             "A cluster with one history and an intact quorum serves again by itself."

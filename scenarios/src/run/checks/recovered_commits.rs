@@ -59,9 +59,8 @@ pub(crate) fn first_loss<'a>(
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
+    use crate::run::test_records::{record, started};
 
     fn loses(is_durable: bool, committed: u64) -> bool {
         let appended =
@@ -71,29 +70,9 @@ mod tests {
             term: 1,
             reach: Default::default(),
         };
-        let started = Observation::Started {
-            applied: 2,
-            last_log: 6,
-            last_term: 1,
-            torn_tail_bytes: 0,
-            vote: None,
-            committed,
-            committed_term: 1,
-        };
-        let records = [
-            appended(5),
-            Observation::Committed { index: 5, term: 1 },
-            appended(6),
-            durable,
-            started,
-        ]
-        .map(|observation| Record {
-            time: Duration::ZERO,
-            member: 1,
-            incarnation: 1,
-            observation,
-            witness: None,
-        });
+        let (commit, start) =
+            (Observation::Committed { index: 5, term: 1 }, started([2, committed, 6], 0));
+        let records = [appended(5), commit, appended(6), durable, start].map(|it| record(0, it));
         first_loss(records.iter()).is_some()
     }
 

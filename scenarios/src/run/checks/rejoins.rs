@@ -119,29 +119,15 @@ pub(crate) fn first_empty_start(records: &[Record], member: usize, id: u64) -> O
 #[cfg(test)]
 mod tests {
     use detcd_api::peer;
-    use prost::Message;
 
     use super::*;
+    use crate::run::test_records::{applied, record, started};
 
     /// Member 1 has the id 1. It applies the name of `published`, loses its disk, and starts without a log.
     fn is_refused(published: u64) -> bool {
         let name = peer::MemberAttributes { id: published, name: "n".into(), ..Default::default() };
-        let command = Some(peer::command::Command::MemberAttributes(name));
-        let command = peer::Command { command, requester: None }.encode_to_vec().into();
-        let applied = Observation::Applied { index: 9, term: 1, revision: 1, digest: 0, command };
-        let started = Observation::Started {
-            applied: 0,
-            last_log: 0,
-            last_term: 0,
-            torn_tail_bytes: 0,
-            vote: None,
-            committed: 0,
-            committed_term: 0,
-        };
-        let records = [(1, applied), (3, started)].map(|(seconds, observation)| {
-            let time = Duration::from_secs(seconds);
-            Record { time, member: 1, incarnation: 1, observation, witness: None }
-        });
+        let publication = applied(9, 1, peer::command::Command::MemberAttributes(name));
+        let records = [record(1, publication), record(3, started([0; 3], 0))];
         first_empty_start(&records, 1, 1).is_some()
     }
 

@@ -129,8 +129,6 @@ fn entries(records: &[Record]) -> BTreeMap<u64, Entry> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use detcd_api::etcdserverpb::DeleteRangeRequest as Sent;
     use detcd_api::peer;
     use jepsen_like::history::{
@@ -138,9 +136,9 @@ mod tests {
         DeleteRangeResponse, Header, Info, InfoKind, Request, RequestOp, Response, TxnRequest,
     };
     use jepsen_like::workload::convert;
-    use prost::Message as _;
 
     use super::*;
+    use crate::run::test_records;
 
     fn deleted(index: u64, revision: i64) -> Record {
         let request = Sent { key: "k".into(), ..Sent::default() };
@@ -149,11 +147,7 @@ mod tests {
 
     /// An entry that is reported `index` ms and 10 µs after the start.
     fn applied(index: u64, revision: i64, command: peer::command::Command) -> Record {
-        let command =
-            peer::Command { command: Some(command), requester: None }.encode_to_vec().into();
-        let observation = Observation::Applied { index, term: 1, revision, digest: 0, command };
-        let time = Duration::from_micros(1_000 * index + 10);
-        Record { time, member: 1, incarnation: 1, observation, witness: None }
+        test_records::record(1_000 * index + 10, test_records::applied(index, revision, command))
     }
 
     fn invoke(op: OpId, time: Micros) -> Event {

@@ -59,6 +59,11 @@ pub(crate) fn token_ttl(world: &World, plan: &ClusterPlan) -> Option<Duration> {
     (is_short && plan.has(Actor::Callers) && plan.speeds.is_default()).then_some(SHORT_TOKEN_TTL)
 }
 
+pub(crate) fn has_small_budget(world: &World, plan: &ClusterPlan) -> bool {
+    let is_drawn = world.streams().draw(Stream::Fault, Key::of("memory budget")).below(2) == 0;
+    is_drawn && (plan.sizes.cache_bytes.is_some() || plan.has(Actor::Callers))
+}
+
 pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
     let mut config = ClusterConfig {
         members: plan.members,
@@ -92,8 +97,7 @@ pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
     config.member.bcrypt_cost = BCRYPT_COST;
     config.member.auth_token_ttl = token_ttl(world, plan).unwrap_or(config.member.auth_token_ttl);
     plan.sizes.apply(&mut config.member);
-    let budget = world.streams().draw(Stream::Fault, Key::of("memory budget"));
-    if plan.sizes.cache_bytes.is_some() && budget.below(2) == 0 {
+    if has_small_budget(world, plan) {
         config.member.memory_budget_bytes = SMALL_BUDGET_BYTES;
     }
     // Frequent commits keep the database close to the log's end; rare commits make a restart replay entries.

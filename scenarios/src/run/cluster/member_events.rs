@@ -234,11 +234,7 @@ mod tests {
     use detcd_node::wal::DurableEnd;
 
     use super::*;
-
-    fn record(at_us: u64, observation: Observation) -> Record {
-        let (time, witness) = (Duration::from_micros(at_us), None);
-        Record { time, member: 1, incarnation: 1, observation, witness }
-    }
+    use crate::run::test_records::record;
 
     fn applied(index: u64, term: u64, revision: i64) -> Observation {
         Observation::Applied { index, term, revision, digest: 9, command: Bytes::new() }

@@ -57,10 +57,14 @@ pub(crate) fn damage(
     let name = dice.pick(&meant).as_str();
     let bytes = length(&name.to_owned());
     let sectors = bytes.div_ceil(SECTOR_BYTES);
+    let has_copies = block_repair::has_copies(members, member, name);
     let (at, done) = match damage {
         Damage::FlipBit => {
             let bit = dice.index(bytes * 8);
-            (bit / 8, disk.flip_bit(name, bit as u64))
+            match has_copies && dice.percent(50) {
+                true => (bit / 8, disk.flip_bit_under_cache(name, bit as u64)),
+                false => (bit / 8, disk.flip_bit(name, bit as u64)),
+            }
         }
         Damage::BreakSector => {
             let sector = dice.index(sectors);
@@ -87,7 +91,7 @@ pub(crate) fn damage(
         members.steps.skip_current(format!("{name} was about to be removed"));
         return;
     }
-    members.disks.damage(member, block_repair::has_copies(members, member, name));
+    members.disks.damage(member, has_copies);
     members.may_stop(member, Some(FOREVER));
     let text = format!("disk of {member}: {} in {name}, byte {at}", damage.kind().name());
     members.log.begin(Place::Disk, None, text);

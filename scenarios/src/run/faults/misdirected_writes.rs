@@ -163,6 +163,7 @@ fn judge(astray: &[Astray], durable_names: &[String]) -> LogState {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::run::test_records::{record, started};
 
     fn astray(file: Option<&str>, is_missing: bool, is_followed: bool) -> Astray {
         Astray { file: file.map(str::to_owned), meant: 600, landed: 1024, is_missing, is_followed }
@@ -195,25 +196,15 @@ mod tests {
 
     #[test]
     fn a_start_despite_a_gap_is_reported_with_its_time() {
-        let record = |seconds, member, incarnation| Record {
-            time: Duration::from_secs(seconds),
-            member,
-            incarnation,
-            observation: Observation::Started {
-                applied: 0,
-                last_log: 0,
-                last_term: 0,
-                torn_tail_bytes: 0,
-                vote: None,
-                committed: 0,
-                committed_term: 0,
-            },
-            witness: None,
-        };
-        let records = [record(1, 2, 0), record(2, 3, 1), record(3, 2, 1), record(4, 2, 2)];
+        let records =
+            [(1, 2, 0), (2, 3, 1), (3, 2, 1), (4, 2, 2)].map(|(at, member, incarnation)| Record {
+                member,
+                incarnation,
+                ..record(at, started([0; 3], 0))
+            });
         let found = forbidden_starts(&BTreeSet::from([(2, 1)]), &records);
         assert_eq!(found.len(), 1);
-        assert_eq!(found[0].0, Duration::from_secs(3));
+        assert_eq!(found[0].0, Duration::from_micros(3));
         assert!(found[0].1.starts_with("member 2 started, although"), "{found:?}");
         assert!(forbidden_starts(&BTreeSet::new(), &records).is_empty());
     }

@@ -351,11 +351,18 @@ impl ChangeExecutor {
         let Some(id) = self.changes.members.id(member) else { return Some(End::Refused) };
         let votes =
             |members: &[Member]| members.iter().any(|listed| listed.id == id && !listed.is_learner);
+        let members = self.changes.members.clone();
+        let committed = members.all().map(|it| members.status(it).applied).max().unwrap_or(0);
         let end = self.until_certain(&Ask::Promote(id), votes).await?;
         if end.is_err() {
             return Some(End::Refused);
         }
-        self.changes.members.roster.set_learner(member, false);
+        let stored = highest_stored(&members, member);
+        if stored * 10 < committed * 9 {
+            let text = format!("member {member} is promoted with {stored} of {committed} entries");
+            self.changes.findings.add("promotion", text);
+        }
+        members.roster.set_learner(member, false);
         Some(End::Done)
     }
 
@@ -505,6 +512,18 @@ fn added(members: &[Member], newcomer: &Newcomer) -> Option<u64> {
 
 fn by_id(members: &[Member]) -> BTreeMap<u64, bool> {
     members.iter().map(|member| (member.id, member.is_learner)).collect()
+}
+
+/// The highest index that the member has ever had in its log or a snapshot.
+fn highest_stored(members: &Members, member: usize) -> u64 {
+    use Observation::{Appended, Restored, SnapshotInstalled};
+    let own = members.records().into_iter().filter(|record| record.member == member);
+    own.fold(0, |highest, record| match record.observation {
+        Appended { last: index, .. } | Restored { index, .. } | SnapshotInstalled { index, .. } => {
+            highest.max(index)
+        }
+        _ => highest,
+    })
 }
 
 /// Whether the member became leader at or after `since`.

@@ -12,7 +12,7 @@ use sim::trace::{Digest, Recording};
 
 use super::Run;
 use crate::run::checks::allowed_stops::is_full_disk;
-use crate::run::checks::{needless_refusals, recovered_commits, rejoins};
+use crate::run::checks::{lease_checkpoints, needless_refusals, recovered_commits, rejoins};
 use crate::run::cluster::member_events;
 use crate::run::faults::fault_log::FaultRecord;
 use crate::run::faults::fault_sites::{self, Calls};
@@ -81,7 +81,11 @@ impl Run {
         excused_stops
     }
 
-    fn judge_starts(&self, records: &[Record]) {
+    /// The records must have one history.
+    fn judge_logs(&self, records: &[Record]) {
+        if let Some((at, message)) = lease_checkpoints::first_gain(records, &self.plan.cluster) {
+            self.findings.add_at(at, "lease checkpoints", message);
+        }
         let is_intact = |member: &usize| {
             let (host, status) = (self.members.host(*member), self.members.status(*member));
             !status.has_lost_disk && !host.disk().is_damaged() && host.disk().astray().is_empty()
@@ -111,7 +115,7 @@ impl Run {
     pub(super) fn finish_with(self, records: &[Record], stopped: Option<Violation>) -> Ran {
         self.accidents.iter().for_each(|it| it.judge(&self.plan, &self.recorder, records));
         let excused_stops = self.judge_stops(records);
-        self.judge_starts(self.accidents.as_ref().map_or(records, |it| it.before(records)));
+        self.judge_logs(self.accidents.as_ref().map_or(records, |it| it.before(records)));
         for (at, message) in misdirected_writes::undetected(&self.members) {
             self.findings.add_at(at, "undetected damage", message);
         }

@@ -5,6 +5,8 @@ use super::Patterns;
 /// A plan adds voters only up to this number, and removes them only above `VOTERS_MIN`.
 const VOTERS_MAX: usize = 6;
 const VOTERS_MIN: usize = 2;
+/// More than a leader revokes in one batch, and enough that a new leader spreads out their deadlines.
+const MANY_LEASES: u64 = 1_200;
 
 impl Patterns {
     pub(in crate::swarm) fn change_membership(&mut self) {
@@ -191,7 +193,8 @@ impl Patterns {
         if !self.has_leases || self.dice.percent(30) {
             self.has_leases = true;
             let seconds = self.dice.between(1..=3);
-            self.step(format!("grant 40 leases for {seconds}s"));
+            let leases = if self.is_fast && self.dice.percent(20) { MANY_LEASES } else { 40 };
+            self.step(format!("grant {leases} leases for {seconds}s"));
             self.now += 1_000 * seconds - 500;
         }
         self.hit_at(&["lease-end"]);

@@ -62,6 +62,10 @@ pub(crate) fn require(holds: bool, problem: impl FnOnce() -> String) -> Checked 
 
 impl CarelessOperator {
     pub(crate) async fn make(mut self, mistake: Mistake) -> Checked {
+        // The checks compare a member's keys before the mistake with the keys of all members after it.
+        let applied = |member| self.members.status(member).applied;
+        let are_equal = || self.voters().windows(2).all(|it| applied(it[0]) == applied(it[1]));
+        self.wait_until(self.limit, are_equal).await;
         self.cluster().observed().tolerate_violations();
         match mistake {
             Mistake::ForceNewCluster => self.force_new_cluster().await,

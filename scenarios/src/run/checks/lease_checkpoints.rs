@@ -1,0 +1,78 @@
+//! Checks that a lease keeps the remaining time of its last checkpoint across leader changes.
+//!
+//! A leader that forgets a checkpoint only makes the lease last longer. A short run ends before that shows.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use detcd_api::peer::{self, command::Command};
+use detcd_node::observer::Observation;
+use prost::Message;
+use sim::cluster::Record;
+
+use crate::plan::ClusterPlan;
+
+/// A new leader spreads out the deadlines of many leases, to 750 per second. Half of that allows for rounding.
+const LEASES_PER_SECOND: i64 = 375;
+
+/// Returns the time and the description of the first checkpoint that gives a lease more time than the one before. A
+/// renewal adds a checkpoint of 0, which clears the earlier one.
+pub(crate) fn first_gain(records: &[Record], plan: &ClusterPlan) -> Option<(Duration, String)> {
+    // A new leader adds an election timeout, but an interval passes before its first checkpoint. The actor
+    // `settings` may shorten the interval to a second.
+    let interval =
+        plan.sizes.checkpoint_interval.unwrap_or(Duration::MAX).min(Duration::from_secs(1));
+    let extension = plan.election_timeout.saturating_sub(interval).as_secs_f64().ceil() as i64;
+    let (mut left, mut newest, mut grants) = (BTreeMap::new(), 0, 0);
+    for record in records {
+        let Observation::Applied { index, command, .. } = &record.observation else { continue };
+        if *index <= newest {
+            continue;
+        }
+        newest = *index;
+        match peer::Command::decode(&command[..]).ok().and_then(|it| it.command) {
+            Some(Command::LeaseGrant(grant)) => {
+                left.remove(&grant.id);
+                grants += 1;
+            }
+            Some(Command::LeaseCheckpoint(checkpoints)) => {
+                let gain_max = extension + grants / LEASES_PER_SECOND;
+                for lease in checkpoints.leases {
+                    let (id, after) = (lease.id, lease.remaining_ttl);
+                    let before = left.insert(id, after).unwrap_or(0);
+                    if before > 0 && after > before + gain_max {
+                        let text = format!("lease {id} has {after} s left, after {before} s");
+                        return Some((record.time, text));
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::run::test_records::{applied, record};
+
+    fn gains(election_seconds: u64, checkpoints: &[i64]) -> bool {
+        let entry = |(index, &remaining_ttl)| {
+            let leases = vec![peer::lease_checkpoints::Lease { id: 7, remaining_ttl }];
+            record(
+                0,
+                applied(index, 1, Command::LeaseCheckpoint(peer::LeaseCheckpoints { leases })),
+            )
+        };
+        let election_timeout = Duration::from_secs(election_seconds);
+        let plan = ClusterPlan { election_timeout, ..ClusterPlan::default() };
+        first_gain(&Vec::from_iter((1..).zip(checkpoints).map(entry)), &plan).is_some()
+    }
+
+    #[test]
+    fn only_a_renewal_or_a_long_election_adds_time() {
+        assert!(gains(1, &[9, 8, 9]) && gains(2, &[7, 9]));
+        assert!(!gains(1, &[9, 8, 8, 0, 9]) && !gains(2, &[8, 9]));
+    }
+}
