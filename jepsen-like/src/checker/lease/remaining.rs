@@ -15,6 +15,10 @@ use crate::history::{
 };
 use crate::observation::{Fact, Role};
 
+/// As in etcd, a new leader with at least this many leases postpones some, so that few expire in each second.
+const CROWD: usize = 1_000;
+const CROWD_PER_SECOND: usize = 750;
+
 struct Asked<'h> {
     op: OpId,
     call: Micros,
@@ -121,7 +125,9 @@ fn alone(asked: &Asked<'_>, lives: &Lives, options: &Options) -> Option<String> 
     if known != granted {
         return Some(format!("was said to be granted for {granted} s, and not {known} s"));
     }
-    let most = granted + i64::try_from(options.clocks.extension / 1_000_000 + 1).unwrap_or(0);
+    let spread = if lives.len() >= CROWD { lives.len().div_ceil(CROWD_PER_SECOND) } else { 0 };
+    let extension = options.clocks.extension / 1_000_000 + 1 + spread as u64;
+    let most = granted + i64::try_from(extension).unwrap_or(0);
     if ttl > most {
         return Some(format!("has {ttl} s left of {granted} s"));
     }
