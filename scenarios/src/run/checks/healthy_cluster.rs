@@ -91,6 +91,10 @@ impl Liveness {
             self.restart();
             SimRuntime::sleep(settling_time(&plan.cluster)).await;
         }
+        if let Some(leader) = self.members.leader().filter(|_| self.may_lack_space) {
+            // The data may be just below the quota, and the writes here would then exceed it.
+            self.clear_alarms(leader).await;
+        }
         let from = self.world.true_time();
         self.progress_notification(slack, plan.workload.users > 0).await;
         self.world.until((from + timeout * CALM).max(self.world.true_time())).await;
