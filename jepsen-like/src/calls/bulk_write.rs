@@ -17,8 +17,8 @@ const PUTS_PER_TXN: u64 = 128;
 const LEASE: i64 = 1_000;
 const TTL: i64 = 3_600;
 const CREATION_TIME: Duration = Duration::from_millis(10);
-/// The number of transactions, and the least size of a value. Together, the large values exceed the size of a message
-/// and what a small memory budget gives to one result.
+/// The number of transactions, and the least size of a value. The large values add up to 2 MB. A watch then needs
+/// fragments, and a range does not fit into a small memory budget.
 const SIZES: [(u64, usize); 4] = [(3, 0), (9, 0), (3, 5_600), (5, 3_400)];
 /// Keys before and after the focus of other calls.
 const PREFIXES: [&str; 3] = ["\0", "a/", "k"];

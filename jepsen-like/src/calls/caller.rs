@@ -152,7 +152,8 @@ impl<W: World, L: Log> Caller<W, L> {
         PATIENCE + self.machine.slack()
     }
 
-    /// Usually the user's newest token. Sometimes any earlier token, or a new one that leaves a valid token idle.
+    /// Usually the user's newest token, and sometimes any earlier token. The user may also log in again, so that a valid
+    /// token stays unused and expires.
     pub(super) async fn credential(
         &self,
         route: &Route<W::Channel>,

@@ -15,8 +15,9 @@ use crate::history::{
 };
 use crate::observation::{Fact, Role};
 
-/// As in etcd, a new leader with at least this many leases postpones some, so that few expire in each second.
+/// As in etcd, a new leader spreads out the deadlines if it has at least this many leases.
 const CROWD: usize = 1_000;
+/// At most this many of those leases expire per second.
 const CROWD_PER_SECOND: usize = 750;
 
 struct Asked<'h> {

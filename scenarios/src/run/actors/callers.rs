@@ -138,7 +138,7 @@ impl Callers {
         (responses + errors) as u64
     }
 
-    /// The time of the first step. Slow machines, earlier faults and elections leave no healthy period.
+    /// The healthy period ends at the first step. It is empty on slow machines, and after an earlier fault or election.
     fn end_of_health(&self, plan: &Plan, members: &Members) -> Duration {
         let (cluster, origin) = (&plan.cluster, members.world.trace().origin().true_time());
         let end = origin + plan.steps.first().map_or(plan.duration, |step| *step.at.start());

@@ -10,7 +10,7 @@ use sim::disk::CrashImage;
 use crate::dice::Dice;
 
 const SECTOR_BYTES: usize = 512;
-/// Recovery takes most from the end of a file, so damage often lies within this many last bytes.
+/// Damage lies within this many bytes of a file's end. The newest records are there, and recovery needs them most.
 const LAST_BYTES: [usize; 3] = [200, 2_000, usize::MAX];
 
 /// Flips a bit or blanks a sector, and describes the place. `records` are those of the image's member.

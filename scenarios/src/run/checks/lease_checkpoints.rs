@@ -1,6 +1,6 @@
 //! Checks that a lease keeps the remaining time of its last checkpoint across leader changes.
 //!
-//! A leader that forgets a checkpoint only makes the lease last longer. A short run ends before that shows.
+//! If a leader forgets a checkpoint, the lease expires late. Most runs end before that, so this check reads the log.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
