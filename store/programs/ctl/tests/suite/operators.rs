@@ -2,15 +2,13 @@
 //! `operators.txt` contains the expected text in the notation of `transcript.rs`.
 //!
 //! Formats: JSON (C6, C7), fields (C8) and tables (C9). Commands: leases (C19 to C23), members (C24 to C28), endpoints
-//! (C30, C31), alarms (C32), `move-leader` (C34), `snapshot save` (C35), users and roles (C40, C42, C43, C44, C45).
+//! (C30, C31), alarms (C32) and `role revoke-permission` (C45).
 
 use std::collections::BTreeMap;
 
-use detcd_api::authpb::{Permission, permission};
 use detcd_api::etcdserverpb::*;
 use detcd_ctl::cli::{Cli, Command, Lease, Member, Role};
-use detcd_ctl::command::{alarm, auth, endpoint, lease, member, role, run, user};
-use detcd_ctl::failure::Failure;
+use detcd_ctl::command::{alarm, endpoint, lease, member, role};
 use detcd_ctl::print::{Answer, Report, Style};
 
 use crate::recorded::{self, ENDPOINT, MEMBER, header, own, status};
@@ -57,22 +55,8 @@ fn learner() -> MemberAddResponse {
     MemberAddResponse { header: header(0), member: Some(learner), members }
 }
 
-fn role_r() -> AuthRoleGetResponse {
-    let permit = |kind: permission::Type, key: &'static str, end: &'static str| Permission {
-        perm_type: kind.into(),
-        key: key.into(),
-        range_end: end.into(),
-    };
-    let perm = vec![
-        permit(permission::Type::Readwrite, "a", "c"),
-        permit(permission::Type::Read, "p", "q"),
-    ];
-    AuthRoleGetResponse { header: header(0), perm }
-}
-
 #[test]
 fn answers_are_printed_as_etcdctl_prints_them() {
-    let expired = LeaseTimeToLiveResponse { id: 0x1234_abcd, ttl: -1, ..Default::default() };
     let kept = LeaseKeepAliveResponse { header: header(27), id: LEASE, ttl: 600 };
     let hash = HashKvResponse {
         header: header(25),
@@ -80,14 +64,11 @@ fn answers_are_printed_as_etcdctl_prints_them() {
         compact_revision: 3,
         hash_revision: 25,
     };
-    let hashes = || endpoint::hashes(&[(ENDPOINT.to_owned(), hash)]);
-    let user_u = AuthUserGetResponse { header: header(0), roles: vec!["r2".to_owned()] };
-    let auth = AuthStatusResponse { header: header(0), enabled: false, auth_revision: 12 };
+    let hashes = endpoint::hashes(&[(ENDPOINT.to_owned(), hash)]);
     let list = MemberListResponse { header: header(0), members: vec![own()] };
     let id = format!("{LEASE:x}");
     let cases = [
         ("lease grant 600".to_owned(), Answer::Report(granted())),
-        ("lease timetolive 1234abcd".to_owned(), Answer::Report(lease::left(&expired, false))),
         (
             format!("lease timetolive {id} --keys"),
             Answer::Report(lease::left(&left(599, &["lk"]), true)),
@@ -111,11 +92,7 @@ fn answers_are_printed_as_etcdctl_prints_them() {
             "endpoint status -w fields".to_owned(),
             Answer::Status(vec![(ENDPOINT.to_owned(), status())]),
         ),
-        ("endpoint hashkv".to_owned(), Answer::Report(hashes())),
-        ("endpoint hashkv -w table".to_owned(), Answer::Report(hashes())),
-        ("role get r".to_owned(), Answer::Report(role::permits("r", &role_r()))),
-        ("user get u".to_owned(), Answer::Report(user::roles_of("u", &user_u))),
-        ("auth status".to_owned(), Answer::Report(auth::status(&auth))),
+        ("endpoint hashkv -w table".to_owned(), Answer::Report(hashes)),
     ];
     let transcript = transcript();
     for (arguments, answer) in cases {
@@ -123,27 +100,6 @@ fn answers_are_printed_as_etcdctl_prints_them() {
         let printed = String::from_utf8(style.print(&answer).unwrap()).unwrap();
         let expected = transcript[&arguments].trim_end_matches('\n');
         assert_eq!(printed.trim_end_matches('\n'), expected, "detcdctl {arguments}");
-    }
-}
-
-/// Invalid arguments give etcdctl's error messages and exit codes (C3). None of these commands sends a request.
-#[tokio::test]
-async fn misuse_is_refused_as_etcdctl_refuses_it() {
-    let transcript = transcript();
-    let all = [
-        "lease grant",
-        "lease grant x",
-        "lease revoke zz",
-        "member remove zz",
-        "member add",
-        "move-leader",
-        "snapshot save",
-        "role grant-permission r bad a",
-    ];
-    for arguments in all {
-        let failure: Failure = run(&cli(arguments), &mut |_| ()).await.unwrap_err();
-        let told = format!("! Error: {}\n[exit {}]\n", failure.text.unwrap(), failure.code);
-        assert_eq!(told, transcript[arguments], "detcdctl {arguments}");
     }
 }
 

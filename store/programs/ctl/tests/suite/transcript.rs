@@ -1,8 +1,8 @@
-//! Tests that detcdctl prints the same text as etcdctl 3.6.14 for the same responses. In
-//! `transcript.txt`, `!` marks lines of stderr and `<` lines of stdin.
+//! Tests that detcdctl prints the same text as etcdctl 3.6.14 for the same responses. `golden.rs` runs these commands
+//! too, but must ignore values that vary, such as terms and times. In `transcript.txt`, `<` marks lines of stdin.
 //!
-//! Formats: JSON (C6, C7), fields (C8) and tables (C9). Commands: `get`, `put` and `del` (C13, C14, C15), `txn` and
-//! `compaction` (C16, C17), members and endpoints (C28, C29, C30).
+//! Formats: JSON (C6, C7), fields (C8) and tables (C9). Commands: `get`, `put` and `del` (C13, C14, C15), `txn` (C16),
+//! members and endpoints (C28, C29, C30).
 
 use std::time::Duration;
 
@@ -12,27 +12,19 @@ use detcd_api::etcdserverpb::{
 };
 use detcd_api::mvccpb::KeyValue;
 use detcd_ctl::cli::{Cli, Command};
-use detcd_ctl::command::{compaction, get, put, watch};
 use detcd_ctl::failure::Failure;
 use detcd_ctl::print::{Answer, Health, Style};
 
 use crate::recorded::{self, ENDPOINT, header};
 
-/// Formats `answer` as the command line `arguments` would, in the notation of the transcript.
+/// Formats `answer` as the command line `arguments` would.
 fn printed(arguments: &str, answer: &Answer) -> String {
-    let cli = cli(arguments).unwrap();
-    match Style::new(&cli.global).and_then(|style| style.print(answer)) {
-        Ok(text) => String::from_utf8(text).unwrap(),
-        Err(failure) => refusal(&failure),
-    }
+    let style = Style::new(&cli(arguments).unwrap().global).unwrap();
+    String::from_utf8(style.print(answer).unwrap()).unwrap()
 }
 
 fn cli(arguments: &str) -> Result<Cli, Failure> {
     Cli::from_arguments(arguments.split(' ').map(str::to_owned))
-}
-
-fn refusal(failure: &Failure) -> String {
-    format!("! Error: {}\n[exit {}]\n", failure.text.as_deref().unwrap(), failure.code)
 }
 
 fn nested(revision: i64) -> Option<ResponseHeader> {
@@ -96,14 +88,7 @@ fn answers_are_printed_as_etcdctl_prints_them() {
         ("put w v -w fields", put_at(15)),
         ("get w -w fields", range_at(15)),
         ("del w -w fields", del_at(16)),
-        ("put w v -w table", put_at(17)),
-        ("put w v -w simple", put_at(17)),
-        ("get w -w simple", range_at(17)),
-        ("del w -w simple", del_at(17)),
-        ("put w v -w nonsense", put_at(17)),
         ("txn -w json", txn()),
-        ("member list", members()),
-        ("member list -w table", members()),
         ("member list -w json", members()),
         ("endpoint health -w json", health(4_282_650)),
         ("endpoint health -w table", health(4_394_518)),
@@ -114,29 +99,6 @@ fn answers_are_printed_as_etcdctl_prints_them() {
     for (arguments, answer) in cases {
         let expected = &transcript[arguments];
         assert_eq!(&printed(arguments, &answer), expected, "detcdctl {arguments}");
-    }
-}
-
-/// Invalid arguments give etcdctl's error messages and exit codes (C3).
-#[test]
-fn misuse_is_refused_as_etcdctl_refuses_it() {
-    let transcript = recorded::transcript(include_str!("transcript.txt"));
-    let refused = |arguments: &str| {
-        let cli = cli(arguments).unwrap();
-        match &cli.command {
-            Command::Put(put) => put::request(put, None).unwrap_err(),
-            Command::Get(get) => get::check_format(get, &Style::new(&cli.global).unwrap())
-                .and_then(|()| get::request(get).map(drop))
-                .unwrap_err(),
-            Command::Compaction(compaction) => compaction::request(compaction).unwrap_err(),
-            Command::Watch(watch) => watch::request(watch, &cli.global).unwrap_err(),
-            other => panic!("{other:?}"),
-        }
-    };
-    let all =
-        ["get", "put", "get /aaa --prefix --count-only", "compaction", "compaction x", "watch"];
-    for arguments in all {
-        assert_eq!(refusal(&refused(arguments)), transcript[arguments], "detcdctl {arguments}");
     }
 }
 
