@@ -443,7 +443,7 @@ impl ChangeExecutor {
                 return Some(Ok(members));
             }
             if is_acknowledged {
-                let text = format!("{ask:?} was acknowledged, but a later member list lacks it");
+                let text = format!("a member list does not show the acknowledged change {ask:?}");
                 self.changes.findings.add("membership", text);
                 return None;
             }

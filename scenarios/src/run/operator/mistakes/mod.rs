@@ -6,7 +6,6 @@
 mod edited_database;
 mod files;
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,15 +33,6 @@ pub(crate) enum Trouble {
     /// The cluster is in no state for it. Nothing was checked.
     Unsuitable,
     Violation(String),
-}
-
-impl fmt::Display for Trouble {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unsuitable => out.write_str("the cluster is in no state for it"),
-            Self::Violation(problem) => out.write_str(problem),
-        }
-    }
 }
 
 pub(crate) type Checked<T = ()> = Result<T, Trouble>;
