@@ -217,6 +217,11 @@ impl Cluster {
         self.live.access(member).map(|access| access.window.held()).unwrap_or_default()
     }
 
+    /// The entries that a leader [counts as stored](inspect::Inspector::matched). Empty for any other member.
+    pub fn matched(&self, member: usize) -> Vec<(u64, detcd_node::wal::Position)> {
+        self.live.access(member).map(|access| access.window.matched()).unwrap_or_default()
+    }
+
     /// The durable content of a member's audit log.
     pub fn audit_log(&self, member: usize) -> String {
         self.audit_disks.of(&self.world, member).text()

@@ -266,6 +266,22 @@ fn only_a_leader_from_before_the_commit_may_lack_an_entry() {
 }
 
 #[test]
+fn neither_a_long_log_nor_a_first_entry_hides_that_a_leader_lacks_an_entry() {
+    let election_with = |last_log: LogId| {
+        let first = id(4, last_log.index + 1);
+        [
+            (1, committed(3, 6)),
+            (2, Fact::Started { term: 3, vote: None, last_log, applied: 0 }),
+            (2, Fact::Appended { from: first, last: first }),
+            (2, leads(4)),
+        ]
+    };
+    told(&election_with(id(3, 6))).is_legal();
+    breaks(&election_with(id(2, 9)), "LEADER_COMPLETENESS", &["index 9 of term 2"]);
+    breaks(&election_with(id(3, 5)), "LEADER_COMPLETENESS", &["index 5 of term 3"]);
+}
+
+#[test]
 fn a_lost_disk_is_accepted_only_if_a_quorum_of_the_others_holds_its_committed_entries() {
     let empty = Fact::Started { term: 0, vote: None, last_log: id(0, 0), applied: 0 };
     let facts = |third: Fact, loss: Fact| {

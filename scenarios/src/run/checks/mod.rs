@@ -17,6 +17,7 @@ pub(super) mod idle_limits;
 pub(super) mod judge;
 pub(super) mod lease_checkpoints;
 pub(super) mod liveness;
+mod match_index;
 pub(super) mod monitor;
 pub(super) mod needless_refusals;
 pub(super) mod panic_verdict;

@@ -16,6 +16,7 @@ use sim::{SimRuntime, World};
 
 use super::effective_membership::EffectiveMemberships;
 use super::findings::Findings;
+use super::match_index::StoredEntries;
 use crate::run::cluster::member_events;
 use crate::run::cluster::members::Members;
 use crate::workload::Recorder;
@@ -35,6 +36,8 @@ pub(crate) struct Monitor {
     recorder: Recorder,
     findings: Findings,
     memberships: EffectiveMemberships,
+    /// `None` after the first finding, which would repeat in every check.
+    stored: Option<StoredEntries>,
     online: Online,
     records: usize,
     faults: usize,
@@ -62,6 +65,7 @@ impl Monitor {
             recorder,
             findings,
             memberships: EffectiveMemberships::default(),
+            stored: Some(StoredEntries::default()),
             online: Online::default(),
             records: 0,
             faults: 0,
@@ -92,15 +96,19 @@ impl Monitor {
 
     fn look(&mut self) {
         let fresh = self.waiting.len();
-        let (waiting, memberships) = (&mut self.waiting, &mut self.memberships);
         self.records += self.members.cluster.observed().look_from(self.records, |records| {
             for record in records {
-                memberships.learn(record);
-                member_events::tell(record, &|_| None, waiting);
+                self.memberships.learn(record);
+                self.stored.iter_mut().for_each(|stored| stored.learn(record));
+                member_events::tell(record, &|_| None, &mut self.waiting);
             }
             records.len()
         });
         self.memberships.compare(&self.members, &self.findings);
+        if let Some(message) = self.stored.as_ref().and_then(|it| it.wrong_match(&self.members)) {
+            self.findings.add("match index", message);
+            self.stored = None;
+        }
         let faults = self.members.log.from(self.faults);
         self.faults += faults.len();
         self.waiting.extend(faults.iter().filter_map(member_events::stop));

@@ -38,6 +38,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         }
         "JSON gateway" => "The JSON gateway answers in the JSON form of the response's type.",
         "lease checkpoints" => "A lease gains time only by a renewal or a new leader's extension.",
+        "match index" => "A leader counts an entry for a member only after that member stored it.",
         "member failure" => "A member stops by itself only after a fault of its disk.",
         "member panic" => "A member never panics.",
         "membership" => "The member list reflects every acknowledged membership change.",

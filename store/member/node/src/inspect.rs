@@ -7,12 +7,13 @@ use std::sync::Arc;
 
 use detcd_budget::Budget;
 use detcd_machine::LiveKey;
-use detcd_raft::Raft;
 use detcd_raft::raft_status::RaftStatus;
+use detcd_raft::{Raft, codec};
 use detcd_runtime::Runtime;
 use detcd_state::State;
 use detcd_wal as wal;
 use detcd_watch::{Counts, Hub, WatcherStatus};
+use openraft_rt::WatchReceiver;
 
 /// A read-only handle to a member's internal state. It keeps parts of the member alive, so drop it when the member
 /// stops.
@@ -59,6 +60,14 @@ impl<R: Runtime> Inspector<R> {
         let watches = [("watch streams", streams), ("watchers", synced + unsynced)];
         let all = self.budget.held().into_iter().chain(self.state.held()).chain(watches);
         all.filter(|(_, amount)| *amount > 0).collect()
+    }
+
+    /// On a leader: the id of each member, and the last entry that the leader counts as stored there.
+    pub fn matched(&self) -> Vec<(u64, wal::Position)> {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let members = metrics.replication.iter().flatten();
+        members.filter_map(|(id, matched)| Some((*id, codec::position((*matched)?)))).collect()
     }
 
     /// Reads the state, with at most `keys_max` keys.
