@@ -1,7 +1,7 @@
 //! Tests that administrative commands print the same text as etcdctl 3.6.14 for the same responses.
 //! `operators.txt` contains the expected text in the notation of `transcript.rs`.
 //!
-//! Formats: JSON (C6, C7), fields (C8) and tables (C9). Commands: leases (C19 to C23), members (C24 to C28), endpoints
+//! Formats: JSON (C6, C7), fields (C8) and tables (C9). Commands: leases (C19 to C23), members (C24, C28), endpoints
 //! (C30, C31), alarms (C32) and `role revoke-permission` (C45).
 
 use std::collections::BTreeMap;
