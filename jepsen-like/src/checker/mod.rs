@@ -94,6 +94,17 @@ pub fn check_beginning(history: &History, options: &Options) -> Option<Violation
     })
 }
 
+/// Checks a history that ends early, such as at a panic: both [its beginning](check_beginning) and the members' reports.
+pub fn check_cut_off(history: &History, options: &Options) -> Vec<Violation> {
+    let mut online = online::Online::default();
+    history.events.iter().for_each(|event| online.look(event));
+    let of_reports = online.violation().cloned();
+    let mut violations =
+        Vec::from_iter(of_reports.into_iter().chain(check_beginning(history, options)));
+    violations.dedup_by_key(|violation| violation.checker);
+    violations
+}
+
 /// Runs the checkers that also work on an unfinished history.
 fn of_beginnings(
     history: &History,

@@ -294,14 +294,10 @@ mod tests {
 
     use super::*;
     use crate::run::Outage;
-    use crate::run::test_records::{self, started};
+    use crate::run::test_records::{self, leads, started};
 
     fn record(at_ms: u64, member: usize, incarnation: u64, observation: Observation) -> Record {
         Record { member, incarnation, ..test_records::record(1_000 * at_ms, observation) }
-    }
-
-    fn leads(term: u64, is_leader: bool) -> Observation {
-        Observation::Role { term, leader: None, is_leader, is_candidate: false }
     }
 
     fn names(reached: &Reached) -> Vec<&str> {

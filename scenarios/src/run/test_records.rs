@@ -34,3 +34,7 @@ pub(super) fn started(
         committed_term,
     }
 }
+
+pub(super) fn leads(term: u64, is_leader: bool) -> Observation {
+    Observation::Role { term, leader: None, is_leader, is_candidate: false }
+}

@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 use jepsen_like::checker::{Verdict, raft};
 use jepsen_like::history::{Event, History, MemberId};
 use jepsen_like::observation::{Fact, LogId, Observation, Role, Vote};
-use scenarios::run::{Options, simulate};
+use scenarios::run::{Options, judge, simulate};
 use scenarios::script::parse;
 
 /// A follower misses more entries than the log keeps, a leader is isolated, all members restart after a power loss, and
@@ -219,4 +219,20 @@ fn bytes_that_are_not_durable_are_noticed_in_a_run() {
     let Fact::Durable { last: end } = fact.clone() else { unreachable!() };
     let at_risk = Fact::AtRisk { last: end, file: "wal".to_owned(), from: 0 };
     assert_eq!(broken(at, vec![at_risk, fact]), "DURABLE_BYTES");
+}
+
+#[test]
+fn a_run_that_a_panic_cuts_off_keeps_its_violation_of_raft() {
+    let plan = parse("quiet", "# A self-test.\nduration 1s\nquick-end yes").unwrap();
+    let mut ran = simulate(&plan, 7, &Options::default());
+    ran.is_cut_off = true;
+    assert!(judge(&plan, &ran).findings.is_empty());
+    let time = ran.history.events.last().unwrap().time();
+    let leads = |member| {
+        let fact = Fact::Role { role: Role::Leader, term: 99 };
+        Event::Observed(Observation { time, member, fact })
+    };
+    ran.history.events.extend([1, 2].map(leads));
+    let findings = judge(&plan, &ran).findings;
+    assert!(findings[0].checker.starts_with("raft "), "{findings:?}");
 }

@@ -152,11 +152,10 @@ fn has_purged_since(records: &[Record], since: Duration) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::run::test_records::{leads, record};
 
     fn role(seconds: u64, member: usize, term: u64, is_leader: bool) -> Record {
-        let observation = Observation::Role { term, leader: None, is_leader, is_candidate: false };
-        let time = Duration::from_secs(seconds);
-        Record { time, member, incarnation: 1, observation, witness: None }
+        Record { member, ..record(1_000_000 * seconds, leads(term, is_leader)) }
     }
 
     #[test]

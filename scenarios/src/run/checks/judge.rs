@@ -43,7 +43,7 @@ pub fn judge(plan: &Plan, ran: &Ran) -> Judged {
         false => checker::check(&ran.history, &options(plan)),
     };
     let violations: Vec<Violation> = if ran.is_cut_off && !plan.has_accidents() {
-        Vec::from_iter(checker::check_beginning(&ran.history, &options(plan)))
+        checker::check_cut_off(&ran.history, &options(plan))
     } else {
         report.violations().cloned().collect()
     };

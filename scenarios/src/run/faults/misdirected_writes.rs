@@ -196,12 +196,9 @@ mod tests {
 
     #[test]
     fn a_start_despite_a_gap_is_reported_with_its_time() {
-        let records =
-            [(1, 2, 0), (2, 3, 1), (3, 2, 1), (4, 2, 2)].map(|(at, member, incarnation)| Record {
-                member,
-                incarnation,
-                ..record(at, started([0; 3], 0))
-            });
+        let start = |at| record(at, started([0; 3], 0));
+        let records = [(1, 2, 0), (2, 3, 1), (3, 2, 1), (4, 2, 2)]
+            .map(|(at, member, incarnation)| Record { member, incarnation, ..start(at) });
         let found = forbidden_starts(&BTreeSet::from([(2, 1)]), &records);
         assert_eq!(found.len(), 1);
         assert_eq!(found[0].0, Duration::from_micros(3));
