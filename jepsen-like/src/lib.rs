@@ -24,4 +24,4 @@ pub mod workload;
 
 pub use sim_random::dice;
 
-pub use finding::finding;
+pub use finding::{finding, sort_time};

@@ -135,9 +135,10 @@ fn findings_of_ends(
     if let (Some(ahead), Some(behind)) = (ahead, behind)
         && ahead.index > behind.index
     {
+        // The failure page details the member that the message names first.
         let text = format!(
-            "at the end of the healed run member {} has applied index {} and member {} only {}",
-            ahead.member, ahead.index, behind.member, behind.index
+            "at the end of the healed run member {} has applied only index {}, and member {} index {}",
+            behind.member, behind.index, ahead.member, ahead.index
         );
         findings.add(Violation::new(CHECKER, "SAME_END", text).at(None, behind.time));
     }

@@ -22,7 +22,7 @@
 //!
 //! The [`online`] checkers run during a simulation and need no total order of writes: they check the members' reports,
 //! stale responses, and each watch in isolation. All other checkers need a recorded history. [`check_beginning`] checks
-//! an unfinished history and can be called repeatedly.
+//! an unfinished history and can be called repeatedly. [`check_cut_off`] adds the online checkers to it.
 //!
 //! Checkers never panic on a malformed history; they report a violation or are inconclusive.
 
@@ -94,15 +94,13 @@ pub fn check_beginning(history: &History, options: &Options) -> Option<Violation
     })
 }
 
-/// Checks a history that ends early, such as at a panic: both [its beginning](check_beginning) and the members' reports.
+/// Checks a history that ends early, such as at a panic. Runs [`check_beginning`] and the [`online`] checkers.
 pub fn check_cut_off(history: &History, options: &Options) -> Vec<Violation> {
     let mut online = online::Online::default();
     history.events.iter().for_each(|event| online.look(event));
-    let of_reports = online.violation().cloned();
-    let mut violations =
-        Vec::from_iter(of_reports.into_iter().chain(check_beginning(history, options)));
-    violations.dedup_by_key(|violation| violation.checker);
-    violations
+    let first = check_beginning(history, options);
+    let is_other = |it: &&Violation| first.as_ref().is_none_or(|first| first.checker != it.checker);
+    first.iter().chain(online.violations().filter(is_other)).cloned().collect()
 }
 
 /// Runs the checkers that also work on an unfinished history.

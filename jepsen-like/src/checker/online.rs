@@ -29,11 +29,15 @@ impl Online {
     }
 
     pub fn violation(&self) -> Option<&Violation> {
-        self.invariants
-            .violation()
-            .or(self.states.violation())
-            .or(self.real_time.violation())
-            .or(self.watches.violation())
+        self.violations().next()
+    }
+
+    /// The first violation of each checker.
+    pub(super) fn violations(&self) -> impl Iterator<Item = &Violation> {
+        let Self { invariants, states, real_time, watches } = self;
+        [invariants.violation(), states.violation(), real_time.violation(), watches.violation()]
+            .into_iter()
+            .flatten()
     }
 }
 

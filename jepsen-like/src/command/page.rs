@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
+use jepsen_like::sort_time;
 use reports::{
     Bar, Campaign, Counts, Diagnostics, Finding, Lane, LaneGroup, Mark, Scenario, Timeline, Tone,
     Verdict, grouped, micros,
@@ -61,8 +62,7 @@ fn record(settings: &Settings, ran: &Ran) -> Campaign {
         first_kill_us: kills.map(|kill| micros(kill.from)).min(),
     };
     known_etcd_bugs::name(&mut findings, conditions);
-    // Show the earliest finding first, because later findings are often its consequences.
-    findings.sort_by_key(|finding| finding.when.map_or(u64::MAX, |when| when.noticed_us));
+    findings.sort_by_key(sort_time);
     let mut verdict = if findings.is_empty() { Verdict::Pass } else { Verdict::Violation };
     if verdict == Verdict::Pass && ran.acknowledged < ACKNOWLEDGED_MIN {
         let message = format!(

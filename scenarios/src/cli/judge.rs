@@ -43,8 +43,8 @@ fn of_all(history: &History, options: &Options) -> Opinions {
 }
 
 fn of_beginning(history: &History, options: &Options) -> Opinions {
-    let found = checker::check_beginning(history, options);
-    vec![("beginning", found.map_or(Opinion::Pass, Opinion::Violation))]
+    let found = checker::check_cut_off(history, options).into_iter().map(Opinion::Violation);
+    found.chain([Opinion::Pass]).map(|opinion| ("beginning", opinion)).collect()
 }
 
 fn unread(path: &Path, error: ReadError) -> CommandError {
@@ -100,7 +100,8 @@ fn tell(path: &Path, history: &History, opinions: &Opinions) -> Verdict {
         }
     }
     let events = grouped(history.events.len() as u64);
-    let checkers: Vec<&str> = opinions.iter().map(|(checker, _)| *checker).collect();
+    let mut checkers: Vec<&str> = opinions.iter().map(|(checker, _)| *checker).collect();
+    checkers.dedup();
     let checkers = checkers.join(", ");
     say(&format!("{}: {verdict}: {events} events, judged by {checkers}", path.display()));
     verdict

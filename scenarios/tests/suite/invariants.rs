@@ -226,7 +226,7 @@ fn a_run_that_a_panic_cuts_off_keeps_its_violation_of_raft() {
     let plan = parse("quiet", "# A self-test.\nduration 1s\nquick-end yes").unwrap();
     let mut ran = simulate(&plan, 7, &Options::default());
     ran.is_cut_off = true;
-    assert!(judge(&plan, &ran).findings.is_empty());
+    assert_eq!(judge(&plan, &ran).findings, []);
     let time = ran.history.events.last().unwrap().time();
     let leads = |member| {
         let fact = Fact::Role { role: Role::Leader, term: 99 };

@@ -83,7 +83,7 @@ fn members_that_stay_behind_after_healing_are_reported() {
     told.clone().breaks(
         "convergence",
         "SAME_END",
-        &["member 1 has applied index 7", "member 2 only 6"],
+        &["member 2 has applied only index 6", "member 1 index 7"],
     );
     let stopped = Event::Observed(Observation { time, member: 2, fact: Fact::Stopped });
     told.event(stopped).is_legal();

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use jepsen_like::checker::strict_serializability::count;
 use jepsen_like::checker::{self, Clocks, Report, Violation};
-use jepsen_like::finding;
 use jepsen_like::history::{Event, Micros, OpId};
+use jepsen_like::{finding, sort_time};
 use reports::{Finding, Verdict, micros};
 
 use crate::plan::Plan;
@@ -59,7 +59,6 @@ pub fn judge(plan: &Plan, ran: &Ran) -> Judged {
         "the run was ended by {:?}, which its history does not show",
         ran.stopped
     );
-    // The earliest finding comes first, because it often causes the later ones.
     found.sort_by_key(|(finding, _)| sort_time(finding));
     let first = found.first().and_then(|(_, violation)| *violation);
     let mut findings: Vec<Finding> = found.into_iter().map(|(finding, _)| finding).collect();
@@ -77,12 +76,6 @@ pub fn judge(plan: &Plan, ran: &Ran) -> Judged {
         reached: reached(ran, &report),
         statistics: statistics(ran, &report),
     }
-}
-
-/// A member's stop counts a millisecond later, because a panic is recorded just after the stop that it causes.
-fn sort_time(finding: &Finding) -> Micros {
-    let delay = if finding.checker == "member failure" { 1_000 } else { 0 };
-    finding.when.map_or(Micros::MAX, |when| when.noticed_us.saturating_add(delay))
 }
 
 /// Derives the checkers' options, such as clock tolerances, from the plan.

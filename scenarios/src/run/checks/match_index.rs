@@ -8,8 +8,8 @@ use sim::cluster::Record;
 use super::findings::DETAILS;
 use crate::run::cluster::members::Members;
 
-/// The highest index that each member has stored, by member and term. Nothing is ever removed, because a leader learns
-/// late that a member has lost entries.
+/// The highest index that each member has stored, by member and term. Lost entries still count, because a leader
+/// learns of a loss only later.
 #[derive(Debug, Default)]
 pub(super) struct StoredEntries(BTreeMap<(usize, u64), u64>);
 
@@ -39,6 +39,7 @@ impl StoredEntries {
         })
     }
 
+    /// Members report only their last entry, so a log that ends in a later term also counts.
     fn has_stored(&self, member: usize, term: u64, index: u64) -> bool {
         self.0.range((member, term)..=(member, u64::MAX)).any(|(_, highest)| *highest >= index)
     }
@@ -52,11 +53,9 @@ mod tests {
     #[test]
     fn a_lost_entry_was_stored_but_a_later_one_was_not() {
         let mut stored = StoredEntries::default();
-        for last_log in [7, 3] {
-            stored.learn(&record(0, started([0, 0, last_log], 0)));
-        }
-        let asked = [(1, 1, 7), (1, 1, 8), (1, 2, 5), (2, 1, 1)];
+        [7, 3].into_iter().for_each(|last| stored.learn(&record(0, started([0, 0, last], 0))));
+        let asked = [(1, 1, 7), (1, 0, 7), (1, 1, 8), (1, 2, 5), (2, 1, 1)];
         let answers = asked.map(|(member, term, index)| stored.has_stored(member, term, index));
-        assert_eq!(answers, [true, false, false, false]);
+        assert_eq!(answers, [true, true, false, false, false]);
     }
 }
