@@ -42,6 +42,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("swizzle"),
     script!("woken-leader"),
     script!("auth-changes-under-load"),
+    script!("repair-clears-corrupt-alarm"),
     script!("replace-all-members"),
     script!("replace-refused"),
     script!("stop-after-adding"),
