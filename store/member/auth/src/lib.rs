@@ -166,8 +166,8 @@ impl<R: Runtime> Tokens<R> {
         }
     }
 
-    /// Must be called after a snapshot has replaced the state. The member then does not know which users were deleted
-    /// or changed, so it drops all simple tokens, and their users must log in again.
+    /// Must be called before a snapshot replaces the state. The member does not know which users the snapshot deletes
+    /// or changes, so it drops all simple tokens, and their users must log in again.
     pub fn replaced(&self) {
         if let Self::Simple(tokens) = self {
             tokens.forget_all();

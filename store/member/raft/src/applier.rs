@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use detcd_auth::Tokens;
 use detcd_convert::redact::describe;
-use detcd_machine::{Applied, Command};
+use detcd_machine::{Applied, Auth, Command};
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use detcd_state::{Advanced, Answer, MembershipStep, State, Step};
@@ -206,6 +206,43 @@ impl<R: Runtime> Applier<R> {
         }
     }
 
+    /// Updates watchers and the log after a snapshot has replaced the state. This must precede any read that
+    /// waits for the snapshot, because that read may run on another thread.
+    fn publish_snapshot(
+        &self,
+        advanced: &Advanced,
+        meta: &SnapshotMeta,
+        before: &Auth,
+    ) -> io::Result<()> {
+        if Some(codec::log_id(advanced.position)) != meta.last_log_id {
+            return Err(io::Error::other("the snapshot's last log id differs from its metadata"));
+        }
+        // Only the restored state shows the revision, so the old state is already lost.
+        let (received, own) = (advanced.revision, self.hub.revision());
+        if received < own {
+            let problem =
+                format!("the snapshot's revision {received} is older than the member's {own}");
+            return Err(io::Error::other(problem));
+        }
+        self.state.with_machine(|machine| {
+            super::revoke_watchers::after_snapshot(&self.hub, before, machine.auth());
+        });
+        self.hub.reset(advanced.revision);
+        self.log_store.replaced_up_to(advanced.position.index);
+        self.log_store.installed(meta.last_membership.clone());
+        self.observer.observe(Observation::SnapshotInstalled {
+            index: advanced.position.index,
+            term: advanced.position.term,
+            revision: advanced.revision,
+            digest: advanced.digest,
+        });
+        tracing::info!(
+            "incoming-leader-snapshot-index" = advanced.position.index,
+            "applied snapshot"
+        );
+        Ok(())
+    }
+
     /// Returns the ids of the current members that `membership` removes.
     fn left_out(&self, membership: &Membership) -> io::Result<Vec<u64>> {
         let before = snapshot_meta(&self.state.last_applied())?.last_membership;
@@ -265,36 +302,11 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for Applier<R> {
             return Err(io::Error::other("only a received snapshot can be installed"));
         };
         let before = self.state.with_machine(|machine| machine.auth().clone());
-        // openraft may purge the log entries that the snapshot covers once this method returns. So `replace` first
-        // syncs the snapshot, renames it into place and makes it the active database.
-        let advanced = self.state.replace(writer.finish()).await.map_err(fatal)?;
-        if Some(codec::log_id(advanced.position)) != meta.last_log_id {
-            return Err(io::Error::other("the snapshot's last log id differs from its metadata"));
-        }
-        // Only the restored state shows the revision, so the old state is already lost.
-        let (received, own) = (advanced.revision, self.hub.revision());
-        if received < own {
-            let problem =
-                format!("the snapshot's revision {received} is older than the member's {own}");
-            return Err(io::Error::other(problem));
-        }
         self.tokens.replaced();
-        self.state.with_machine(|machine| {
-            super::revoke_watchers::after_snapshot(&self.hub, &before, machine.auth());
-        });
-        self.hub.reset(advanced.revision);
-        self.log_store.replaced_up_to(advanced.position.index);
-        self.log_store.installed(meta.last_membership.clone());
-        self.observer.observe(Observation::SnapshotInstalled {
-            index: advanced.position.index,
-            term: advanced.position.term,
-            revision: advanced.revision,
-            digest: advanced.digest,
-        });
-        tracing::info!(
-            "incoming-leader-snapshot-index" = advanced.position.index,
-            "applied snapshot"
-        );
+        // openraft may purge the log entries that the snapshot covers once this method returns. So the state first
+        // syncs the snapshot, renames it into place and makes it the active database.
+        let publish = |advanced| self.publish_snapshot(&advanced, meta, &before);
+        self.state.replace_and_publish(writer.finish(), publish).await.map_err(fatal)??;
         self.notice_removal();
         Ok(())
     }

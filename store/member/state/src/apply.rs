@@ -146,6 +146,16 @@ impl<R: Runtime> State<R> {
         &self,
         install: impl Future<Output = Result<LastApplied, Error>>,
     ) -> Result<Advanced, Error> {
+        self.replace_and_publish(install, |advanced| advanced).await
+    }
+
+    /// Like [`Self::replace`], but calls `publish` with the result before waking the tasks that wait for the snapshot's
+    /// entries.
+    pub async fn replace_and_publish<T>(
+        &self,
+        install: impl Future<Output = Result<LastApplied, Error>>,
+        publish: impl FnOnce(Advanced) -> T,
+    ) -> Result<T, Error> {
         {
             // `replacing` stops background tasks, such as compaction, from writing to storage. The new `epoch` makes
             // running reads start over, so that none combines the old key index with the snapshot's rows.
@@ -168,9 +178,10 @@ impl<R: Runtime> State<R> {
         core.machine = machine;
         core.last_applied = last_applied;
         drop(core);
+        let published = publish(Advanced { position, revision, digest, applied: None });
         self.applied.raise(position.index);
         self.compaction.notify_one();
-        Ok(Advanced { position, revision, digest, applied: None })
+        Ok(published)
     }
 
     async fn install_and_restore(

@@ -77,3 +77,13 @@ async fn a_hash_takes_its_keys_and_leases_from_the_same_state() {
     follower.state.replace(snapshot.finish()).await.unwrap();
     assert_eq!(hash.await.unwrap(), follower.state.hash_whole().await.unwrap());
 }
+
+#[tokio::test]
+async fn a_snapshot_counts_as_applied_only_after_it_is_published() {
+    let follower = Member::with_pending_compaction().await;
+    let (state, before) = (&follower.state, follower.state.applied_index());
+    let install = follower.receive_snapshot().await.finish();
+    let while_publishing = state.replace_and_publish(install, |_| state.applied_index()).await;
+    assert_eq!(while_publishing.unwrap(), before);
+    assert!(state.applied_index() > before);
+}
