@@ -206,8 +206,8 @@ impl<R: Runtime> Applier<R> {
         }
     }
 
-    /// Updates watchers and the log after a snapshot has replaced the state. This must precede any read that
-    /// waits for the snapshot, because that read may run on another thread.
+    /// Updates watchers and the log after a snapshot has replaced the state. This must finish before a
+    /// waiting read is woken, because that read may run on another thread.
     fn publish_snapshot(
         &self,
         advanced: &Advanced,
@@ -302,6 +302,7 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for Applier<R> {
             return Err(io::Error::other("only a received snapshot can be installed"));
         };
         let before = self.state.with_machine(|machine| machine.auth().clone());
+        // Another thread could otherwise accept an old token under the new auth revision.
         self.tokens.replaced();
         // openraft may purge the log entries that the snapshot covers once this method returns. So the state first
         // syncs the snapshot, renames it into place and makes it the active database.
