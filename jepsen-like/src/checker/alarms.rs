@@ -2,10 +2,8 @@
 //! of the alarm (etcd's maintenance API, alarms `NOSPACE` and `CORRUPT`).
 //!
 //! Alarms have no revision, so the checker uses real time. An alarm counts as active from the
-//! response that lists it until a client or a repair may have cleared it. A forbidden request must be refused if
+//! response that lists it until a client or a repair disarms it. A forbidden request must be refused if
 //! both its call and its response lie within this period.
-
-use std::collections::BTreeMap;
 
 use super::txn::operations as operations_of;
 use super::{Findings, Verdict, Violation};
@@ -13,7 +11,6 @@ use crate::history::{
     AlarmKind, Event, History, LeaseRequest, LockRequest, MaintenanceLine, MaintenanceRecord,
     Micros, Operations, Outcome, RefusalKind, Request, RequestOp, Seconds, TxnRequest,
 };
-use crate::observation::{Fact, Observation};
 
 const CHECKER: &str = "alarms";
 
@@ -111,13 +108,11 @@ fn windows(history: &History) -> Vec<Window> {
         _ => None,
     });
     let lines: Vec<&MaintenanceLine> = lines.collect();
-    let repairs = repairs(history);
     let mut windows = Vec::new();
     for line in &lines {
         let MaintenanceRecord::Alarms { active } = &line.record else { continue };
         for kind in active {
-            let repairs = if *kind == AlarmKind::Corrupt { &repairs[..] } else { &[] };
-            let disarms = || disarms(&lines, *kind).chain(repairs.iter().copied());
+            let disarms = || disarms(&lines, *kind);
             let doubtful =
                 |(called, ended): (Micros, Micros)| called <= line.time && ended >= line.called;
             if disarms().any(doubtful) {
@@ -144,50 +139,10 @@ fn disarms<'l>(
     })
 }
 
-/// The periods in which the leader may have repaired a member, which clears that member's `CORRUPT` alarm.
-///
-/// A member reports a damaged or replaced disk only at its next start. So a member that has not started again may also
-/// have been repaired, until its removal.
-fn repairs(history: &History) -> Vec<(Micros, Micros)> {
-    let (mut started, mut stopped) = (BTreeMap::new(), BTreeMap::new());
-    let (mut repairs, mut memberships) = (Vec::new(), BTreeMap::new());
-    for event in &history.events {
-        let Event::Observed(Observation { time, member, fact }) = event else { continue };
-        match fact {
-            Fact::Stopped => _ = stopped.entry(member).or_insert(*time),
-            Fact::Damaged => {
-                let since = stopped.get(member).or(started.get(member));
-                repairs.push((since.copied().unwrap_or(0), *time));
-            }
-            Fact::Started { .. } => {
-                stopped.remove(member);
-                started.insert(member, *time);
-            }
-            Fact::Membership { index, voters, learners } => {
-                // A later leader may put another membership at the same index.
-                let known = memberships.entry(index).or_insert((*time, voters, learners));
-                if (known.1, known.2) != (voters, learners) {
-                    *known = (*time, voters, learners);
-                }
-            }
-            _ => {}
-        }
-    }
-    for (member, since) in stopped {
-        let without = memberships.values().rev().take_while(|(_, voters, learners)| {
-            !voters.iter().flatten().chain(*learners).any(|it| it == member)
-        });
-        let until = without.last().map_or(Micros::MAX, |(time, ..)| *time);
-        repairs.extend((since < until).then_some((since, until)));
-    }
-    repairs
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::history::{DeleteRangeRequest, Header, PutRequest, PutResponse, Refusal, Response};
-    use crate::observation::LogId;
 
     const ACTIVE: MaintenanceRecord = MaintenanceRecord::Alarms { active: Vec::new() };
 
@@ -238,34 +193,6 @@ mod tests {
             write(30, vec![disarmed(1, 5, true), found(10, 20)]),
             Some("REFUSED_WHILE_ACTIVE")
         );
-    }
-
-    #[test]
-    fn a_repair_may_clear_a_corrupt_alarm_but_a_restart_may_not() {
-        let last_log = LogId { term: 1, index: 1 };
-        let started = Fact::Started { term: 1, vote: None, last_log, applied: 0 };
-        let restart = [Fact::Stopped, started.clone()];
-        let repair = [Fact::Stopped, Fact::Damaged, started];
-        let is_legal = |kind, listed: Micros, facts: &[Fact], written| {
-            let observed = |(fact, time): (&Fact, _)| {
-                Event::Observed(Observation { time, member: 2, fact: fact.clone() })
-            };
-            let mut events: Vec<_> = facts.iter().zip([30, 40, 40]).map(observed).collect();
-            events.push(upkeep(listed, listed, MaintenanceRecord::Alarms { active: vec![kind] }));
-            events.extend(put(written));
-            events.sort_by_key(Event::time);
-            judged(events).is_none()
-        };
-        assert!(is_legal(AlarmKind::Corrupt, 10, &repair, 35));
-        assert!(is_legal(AlarmKind::Corrupt, 10, &[Fact::Stopped], 50));
-        assert!(!is_legal(AlarmKind::Corrupt, 10, &repair, 20));
-        assert!(!is_legal(AlarmKind::Corrupt, 45, &repair, 50));
-        assert!(!is_legal(AlarmKind::Corrupt, 10, &restart, 50));
-        let without = Fact::Membership { index: 5, voters: vec![vec![1]], learners: Vec::new() };
-        assert!(!is_legal(AlarmKind::Corrupt, 10, &[without.clone(), Fact::Stopped], 50));
-        assert!(!is_legal(AlarmKind::Corrupt, 45, &[Fact::Stopped, without], 50));
-        assert!(!is_legal(AlarmKind::Corrupt, 10, &[repair[2].clone(), Fact::Damaged], 20));
-        assert!(!is_legal(AlarmKind::NoSpace, 10, &repair, 50));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::{KeyValue, MemberId, Micros};
 
 /// An answered maintenance request. A request to disarm an alarm is recorded even without an
-/// answer, because it may take effect later.
+/// answer, because it may take effect later. Simulations also record the disarm that is part of a repair.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MaintenanceLine {

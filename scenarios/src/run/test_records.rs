@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use detcd_api::etcdserverpb::{AlarmRequest, AlarmType, alarm_request::AlarmAction};
 use detcd_api::peer::{self, command::Command};
 use detcd_node::observer::Observation;
 use prost::Message;
@@ -16,6 +17,16 @@ pub(super) fn record(micros: u64, observation: Observation) -> Record {
 pub(super) fn applied(index: u64, revision: i64, command: Command) -> Observation {
     let command = peer::Command { command: Some(command), requester: None }.encode_to_vec().into();
     Observation::Applied { index, term: 1, revision, digest: 0, command }
+}
+
+pub(super) fn alarm(index: u64, action: AlarmAction, kind: AlarmType, member: u64) -> Observation {
+    let request = AlarmRequest { action: action.into(), member_id: member, alarm: kind.into() };
+    applied(index, 1, Command::Alarm(request))
+}
+
+pub(super) fn generation(index: u64, member: u64) -> Observation {
+    let (id, name, client_urls) = (!member, "generation 1".to_owned(), Vec::new());
+    applied(index, 1, Command::MemberAttributes(peer::MemberAttributes { id, name, client_urls }))
 }
 
 /// A start without a vote, whose entries have term 1.

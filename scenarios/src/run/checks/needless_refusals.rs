@@ -6,6 +6,7 @@ use std::time::Duration;
 use detcd_api::etcdserverpb::AlarmType;
 use detcd_node::observer::Observation;
 use jepsen_like::history::{Event, RefusalKind};
+use reports::micros;
 use sim::cluster::Record;
 
 use crate::workload::alarm_change;
@@ -17,54 +18,34 @@ pub(crate) fn first(
     records: &[Record],
     has_quota: bool,
 ) -> Option<(Duration, String)> {
+    // This reads every report, because two clusters can apply different entries at one index.
     let raised = |kind: AlarmType| {
-        let raises = |record: &&Record| match &record.observation {
-            Observation::Applied { command, .. } => alarm_change(command)
-                .is_some_and(|((alarm, _), is_raised)| is_raised && alarm == kind),
-            _ => false,
-        };
-        records.iter().find(raises).map(|record| record.time)
-    };
-    let refused = |kind: RefusalKind| {
-        events.iter().find_map(|event| match event {
-            Event::Fail { time, op, error } if error.kind == kind => {
-                Some((Duration::from_micros(*time), op))
-            }
-            _ => None,
+        records.iter().find_map(|record| {
+            let Observation::Applied { command, .. } = &record.observation else { return None };
+            let ((alarm, _), is_raised) = alarm_change(command)?;
+            (is_raised && alarm == kind).then(|| micros(record.time))
         })
     };
     let no_space = (!has_quota).then_some((RefusalKind::NoSpace, AlarmType::Nospace));
-    [(RefusalKind::Corrupt, AlarmType::Corrupt)].into_iter().chain(no_space).find_map(
-        |(kind, alarm)| {
-            let (time, op) = refused(kind)?;
-            // A history rounds its times down.
-            let is_needless =
-                raised(alarm).is_none_or(|since| since.as_micros() > time.as_micros());
-            let name = alarm.as_str_name();
-            is_needless.then(|| {
-                (time, format!("operation {op} was refused for {name}, which nobody had raised"))
-            })
-        },
-    )
+    let mut kinds = [(RefusalKind::Corrupt, AlarmType::Corrupt)].into_iter().chain(no_space);
+    kinds.find_map(|(kind, alarm)| {
+        let (time, op) = events.iter().find_map(|event| match event {
+            Event::Fail { time, op, error } if error.kind == kind => Some((*time, op)),
+            _ => None,
+        })?;
+        let name = alarm.as_str_name();
+        let text = format!("operation {op} was refused for {name}, which nobody had raised");
+        let is_needless = raised(alarm).is_none_or(|since| since > time);
+        is_needless.then_some((Duration::from_micros(time), text))
+    })
 }
 
 #[cfg(test)]
 mod tests {
-    use detcd_api::etcdserverpb::AlarmRequest;
     use detcd_api::etcdserverpb::alarm_request::AlarmAction;
-    use detcd_api::peer::command::Command;
 
     use super::*;
-    use crate::run::test_records::{applied, record};
-
-    fn raised(alarm: AlarmType, micros: u64) -> Record {
-        let request = AlarmRequest {
-            action: AlarmAction::Activate.into(),
-            member_id: 1,
-            alarm: alarm.into(),
-        };
-        record(micros, applied(1, 1, Command::Alarm(request)))
-    }
+    use crate::run::test_records::{self, record};
 
     #[test]
     fn a_refusal_needs_an_earlier_alarm_of_its_kind_or_a_quota() {
@@ -75,7 +56,8 @@ mod tests {
             (RefusalKind::NoSpace, AlarmType::Nospace, 6, true, false),
         ] {
             let events = [Event::Fail { time: 5, op: 1, error: kind.into() }];
-            let found = first(&events, &[raised(alarm, at)], has_quota);
+            let raised = record(at, test_records::alarm(1, AlarmAction::Activate, alarm, 1));
+            let found = first(&events, &[raised], has_quota);
             assert_eq!(found.is_some(), is_needless, "{kind:?} {alarm:?} {at}");
         }
     }

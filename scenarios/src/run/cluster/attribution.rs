@@ -7,13 +7,12 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use bytes::Bytes;
-use detcd_node::observer::Observation;
 use jepsen_like::checker::strict_serializability::made_its_revision;
 use jepsen_like::history::{
     Event, History, LockRequest, Micros, OpId, Operation, Outcome, Request,
 };
 
+use super::member_events::entries;
 use crate::workload::{commands, proposed};
 use sim::cluster::Record;
 
@@ -86,9 +85,9 @@ fn ops(records: &[Record], history: &History) -> HashMap<u64, OpId> {
         if !made {
             continue;
         }
-        let command = proposed(&entry.command).into_iter().find(|it| alike.contains_key(it));
+        let command = proposed(entry.command).into_iter().find(|it| alike.contains_key(it));
         let asked = command.and_then(|command| alike.get_mut(&command));
-        if let Some(op) = asked.and_then(|alike| alike.take(entry.revision, entry.told)) {
+        if let Some(op) = asked.and_then(|alike| alike.take(entry.revision, entry.time)) {
             ops.insert(index, op);
         }
     }
@@ -105,39 +104,18 @@ fn by_command(history: &History) -> HashMap<Vec<u8>, EqualRequests> {
     by_command
 }
 
-/// An applied entry, as first reported.
-struct Entry {
-    revision: i64,
-    told: Micros,
-    command: Bytes,
-}
-
-fn entries(records: &[Record]) -> BTreeMap<u64, Entry> {
-    let mut entries: BTreeMap<u64, Entry> = BTreeMap::new();
-    for record in records {
-        if let Observation::Applied { index, revision, command, .. } = &record.observation {
-            let told = Micros::try_from(record.time.as_micros()).unwrap_or(Micros::MAX);
-            entries.entry(*index).or_insert_with(|| Entry {
-                revision: *revision,
-                told,
-                command: command.clone(),
-            });
-        }
-    }
-    entries
-}
-
 #[cfg(test)]
 mod tests {
     use detcd_api::etcdserverpb::DeleteRangeRequest as Sent;
     use detcd_api::peer;
     use jepsen_like::history::{
-        Applied, Blob, Compare, CompareResult, CompareTarget, DeleteRangeRequest,
-        DeleteRangeResponse, Header, Info, InfoKind, Request, RequestOp, Response, TxnRequest,
+        Blob, Compare, CompareResult, CompareTarget, DeleteRangeRequest, DeleteRangeResponse,
+        Header, Info, InfoKind, Request, RequestOp, Response, TxnRequest,
     };
     use jepsen_like::workload::convert;
 
     use super::*;
+    use crate::run::cluster::member_events::merge;
     use crate::run::test_records;
 
     fn deleted(index: u64, revision: i64) -> Record {
@@ -167,17 +145,7 @@ mod tests {
 
     /// Returns the operation that `attribute` assigns to each applied entry.
     fn attributed(records: &[Record], clients: Vec<Event>) -> Vec<Option<OpId>> {
-        let applied = records.iter().filter_map(|record| match record.observation {
-            Observation::Applied { index, term, revision, digest, .. } => {
-                let time = Micros::try_from(record.time.as_micros()).ok()?;
-                let (member, op) = (1, None);
-                Some(Event::Applied(Applied { time, member, index, term, revision, digest, op }))
-            }
-            _ => None,
-        });
-        let mut events: Vec<Event> = applied.chain(clients).collect();
-        events.sort_by_key(Event::time);
-        attribute(records, &mut events);
+        let events = merge(&|_| None, records, &[], clients);
         let op = |event| match event {
             Event::Applied(applied) => Some(applied.op),
             _ => None,

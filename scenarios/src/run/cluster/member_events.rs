@@ -3,8 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use bytes::Bytes;
+use detcd_api::etcdserverpb::AlarmType;
 use detcd_node::observer::Observation;
-use jepsen_like::history::{Applied, Event, LeaseLine, MemberId};
+use jepsen_like::history::{
+    AlarmKind, Applied, Event, LeaseLine, MaintenanceLine, MaintenanceRecord, MemberId, Micros,
+};
 use jepsen_like::model::Store;
 use jepsen_like::observation::{self, Fact, LogId, Role, Vote};
 use reports::micros;
@@ -13,7 +17,7 @@ use sim::cluster::{DiskFinding, Record};
 use super::attribution;
 use crate::run::faults::fault_log::FaultRecord;
 use crate::run::model_log::{Passwords, decode};
-use crate::workload::{automatic_compaction, lease_change};
+use crate::workload::{alarm_change, automatic_compaction, lease_change, published_member};
 
 /// Returns all events sorted by time. At equal times, events of members come before events of clients.
 pub(crate) fn merge(
@@ -27,6 +31,7 @@ pub(crate) fn merge(
         tell(record, names, &mut events);
     }
     events.extend(faults.iter().filter_map(stop));
+    events.extend(repairs(records, names));
     let admitted = admitted(records);
     events.extend(leases(&admitted));
     events.extend(admitted.into_iter().filter_map(compaction));
@@ -186,21 +191,46 @@ fn admitted(records: &[Record]) -> Vec<&Record> {
     applied.filter(|(index, ..)| log.contains_key(index)).map(|(.., record)| record).collect()
 }
 
-/// Changes of leases, at the time when the first member applied them.
-fn leases(records: &[&Record]) -> Vec<Event> {
-    let mut lines: BTreeMap<u64, Option<LeaseLine>> = BTreeMap::new();
+/// An applied entry, as first reported.
+pub(super) struct Entry<'r> {
+    pub time: Micros,
+    pub revision: i64,
+    pub command: &'r Bytes,
+}
+
+pub(super) fn entries<'r>(
+    records: impl IntoIterator<Item = &'r Record>,
+) -> BTreeMap<u64, Entry<'r>> {
+    let mut entries = BTreeMap::new();
     for record in records {
-        let Observation::Applied { index, revision, command, .. } = &record.observation else {
-            continue;
-        };
-        let (time, index, revision) = (micros(record.time), *index, *revision);
-        // All members apply the same commands, so each is decoded once.
-        lines.entry(index).or_insert_with(|| {
-            let (lease, change) = lease_change(command)?;
-            Some(LeaseLine { time, index, revision, lease, change })
-        });
+        if let Observation::Applied { index, revision, ref command, .. } = record.observation {
+            entries.entry(index).or_insert(Entry { time: micros(record.time), revision, command });
+        }
     }
-    lines.into_values().flatten().map(Event::Lease).collect()
+    entries
+}
+
+fn leases(records: &[&Record]) -> impl Iterator<Item = Event> {
+    entries(records.iter().copied()).into_iter().filter_map(|(index, entry)| {
+        let Entry { time, revision, command } = entry;
+        let (lease, change) = lease_change(command)?;
+        Some(Event::Lease(LeaseLine { time, index, revision, lease, change }))
+    })
+}
+
+/// A leader that repairs a member logs the member's new generation, and then disarms the member's CORRUPT alarm.
+fn repairs(records: &[Record], names: &dyn Fn(u64) -> Option<usize>) -> Vec<Event> {
+    let mut published = Vec::new();
+    let repair = |Entry { time, command, .. }| {
+        published.extend(published_member(command));
+        let ((AlarmType::Corrupt, id), false) = alarm_change(command)? else { return None };
+        // The log holds a generation as the name of the inverted member ID.
+        published.remove(published.iter().position(|it| *it == !id)?);
+        let record = MaintenanceRecord::Disarmed { kind: AlarmKind::Corrupt, done: true };
+        let member = name(id, names);
+        Some(Event::Upkeep(MaintenanceLine { time, called: time, member, record }))
+    };
+    entries(records).into_values().filter_map(repair).collect()
 }
 
 /// Returns an event if the record applies an automatic compaction. Compactions by clients are already in the history as
@@ -230,11 +260,11 @@ fn state(record: &Record) -> Option<Event> {
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
+    use detcd_api::etcdserverpb::alarm_request::AlarmAction::{Activate, Deactivate};
     use detcd_node::wal::DurableEnd;
 
     use super::*;
-    use crate::run::test_records::record;
+    use crate::run::test_records::{alarm, generation, record};
 
     fn applied(index: u64, term: u64, revision: i64) -> Observation {
         Observation::Applied { index, term, revision, digest: 9, command: Bytes::new() }
@@ -335,6 +365,21 @@ mod tests {
         let taps = events.into_iter().filter(|event| matches!(event, Event::Applied(_)));
         let expected = [tap(1_000), tap(2_000)].map(Event::Applied);
         assert_eq!(taps.collect::<Vec<_>>(), expected);
+    }
+
+    #[test]
+    fn a_repair_is_a_new_generation_and_then_a_disarm_of_that_members_corrupt_alarm() {
+        let times = |generation_index, action, kind, member| {
+            let change = |time, index| record(time, alarm(index, action, kind, member));
+            let raised = record(5, generation(generation_index, 2));
+            let told = [raised, change(10, 2), change(20, 2), change(30, 3)];
+            repairs(&told, &|_| None).iter().map(Event::time).collect::<Vec<_>>()
+        };
+        assert_eq!(times(1, Deactivate, AlarmType::Corrupt, 2), [10]);
+        assert!(times(4, Deactivate, AlarmType::Corrupt, 2).is_empty());
+        assert!(times(1, Deactivate, AlarmType::Corrupt, 3).is_empty());
+        assert!(times(1, Deactivate, AlarmType::Nospace, 2).is_empty());
+        assert!(times(1, Activate, AlarmType::Corrupt, 2).is_empty());
     }
 
     #[test]
