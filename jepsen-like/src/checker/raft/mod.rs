@@ -127,6 +127,15 @@ impl Default for Invariants {
 }
 
 impl Invariants {
+    /// Checks only that a term has at most one leader, which has the entries committed in earlier terms.
+    pub fn of_elections() -> Self {
+        let properties: Vec<Box<dyn Property>> = vec![
+            Box::<election_safety::ElectionSafety>::default(),
+            Box::<leader_completeness::LeaderCompleteness>::default(),
+        ];
+        Self { properties, ..Self::default() }
+    }
+
     pub fn look(&mut self, seen: &Observation) {
         self.any = true;
         let mut report = |guarantee, text: String| {
@@ -137,6 +146,21 @@ impl Invariants {
             property.look(seen, &self.known, &mut report);
         }
         self.known.learn(seen);
+    }
+
+    fn look_at(&mut self, events: &[Event]) {
+        for event in events {
+            if let Event::Observed(seen) = event {
+                self.look(seen);
+            }
+        }
+    }
+
+    /// Continues with these events, and returns their first violation. Earlier violations are forgotten.
+    pub fn violation_in(&mut self, events: &[Event]) -> Option<&Violation> {
+        self.findings = Findings::default();
+        self.look_at(events);
+        self.violation()
     }
 
     pub fn violation(&self) -> Option<&Violation> {
@@ -154,10 +178,6 @@ impl Invariants {
 
 pub fn check(history: &History) -> Verdict {
     let mut invariants = Invariants::default();
-    for event in &history.events {
-        if let Event::Observed(seen) = event {
-            invariants.look(seen);
-        }
-    }
+    invariants.look_at(&history.events);
     invariants.verdict()
 }

@@ -1,5 +1,6 @@
 //! Tests that the checker finds violations of Raft's invariants, and accepts similar legal histories.
 
+use jepsen_like::checker::raft::Invariants;
 use jepsen_like::history::{Event, MemberId};
 use jepsen_like::observation::{Fact, LogId, Observation, Role, Vote};
 
@@ -279,6 +280,19 @@ fn neither_a_long_log_nor_a_first_entry_hides_that_a_leader_lacks_an_entry() {
     told(&election_with(id(3, 6))).is_legal();
     breaks(&election_with(id(2, 9)), "LEADER_COMPLETENESS", &["index 9 of term 2"]);
     breaks(&election_with(id(3, 5)), "LEADER_COMPLETENESS", &["index 5 of term 3"]);
+}
+
+#[test]
+fn the_checks_of_elections_ignore_what_a_rolled_back_member_forgot() {
+    let mut elections = Invariants::of_elections();
+    let mut broken = |facts: &[(MemberId, Fact)]| {
+        elections.violation_in(&told(facts).history.events).map(|violation| violation.guarantee)
+    };
+    let rolled_back = Fact::Started { term: 1, vote: None, last_log: id(1, 2), applied: 0 };
+    assert_eq!(broken(&[(1, committed(2, 6)), (2, follows(2)), (2, rolled_back)]), None);
+    assert_eq!(broken(&[(2, leads(3))]), Some("LEADER_COMPLETENESS"));
+    assert_eq!(broken(&[(1, leads(4))]), None);
+    assert_eq!(broken(&[(3, leads(4))]), Some("ELECTION_SAFETY"));
 }
 
 #[test]

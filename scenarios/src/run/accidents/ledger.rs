@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use detcd_node::observer::Observation;
+use jepsen_like::checker::raft::Invariants;
 use sim::cluster::Record;
 
 use super::POLL;
@@ -14,6 +15,7 @@ use super::volumes::{Cause, Volumes};
 use crate::plan::Plan;
 use crate::run::checks::allowed_stops::is_full_disk;
 use crate::run::checks::findings::Findings;
+use crate::run::cluster::member_events;
 use crate::run::cluster::members::Members;
 
 /// A state that a member has reached.
@@ -73,10 +75,9 @@ pub(super) struct Ledger {
     blind_periods: Vec<BlindPeriod>,
     /// For each member: when it became leader (true), and when it started or took another role (false).
     roles: BTreeMap<usize, Vec<(Duration, bool)>>,
-    /// The first leader of each term.
-    leaders: BTreeMap<u64, usize>,
-    /// When a term got its second leader. The leaders' logs are two histories from then on, even with equal entries.
-    pub(super) rivalries: BTreeMap<u64, Duration>,
+    elections: Invariants,
+    /// When the election of a term broke Raft's rules. The logs may differ from then on, even if nothing is applied.
+    pub(super) invalid_elections: BTreeMap<u64, Duration>,
     /// Whether a member has received the state of another one.
     pub(super) has_copies: bool,
     /// The members whose last start found no vote for any member, as after a repair.
@@ -104,8 +105,8 @@ impl Ledger {
             conflicts: Vec::new(),
             blind_periods: Vec::new(),
             roles: BTreeMap::new(),
-            leaders: BTreeMap::new(),
-            rivalries: BTreeMap::new(),
+            elections: Invariants::of_elections(),
+            invalid_elections: BTreeMap::new(),
             has_copies: false,
             abstaining: BTreeSet::new(),
             impostors: BTreeSet::new(),
@@ -118,6 +119,7 @@ impl Ledger {
         self.contact.sample(&self.members);
         for record in self.members.cluster.observed().records_from(self.records) {
             self.records += 1;
+            self.check_election(&record);
             self.learn(&record);
         }
         let now = self.members.world.true_time();
@@ -174,11 +176,8 @@ impl Ledger {
                 self.roles.entry(member).or_default().push((time, false));
                 self.start(member, time, (*applied, *last_log));
             }
-            Observation::Role { is_leader, term, .. } => {
+            Observation::Role { is_leader, .. } => {
                 self.roles.entry(member).or_default().push((time, *is_leader));
-                if *is_leader && *self.leaders.entry(*term).or_insert(member) != member {
-                    self.note_rival(member, time, *term);
-                }
             }
             Observation::Restored { index, term, digest, .. } => {
                 self.load(record, (*index, *term), *digest);
@@ -205,13 +204,18 @@ impl Ledger {
         }
     }
 
-    fn note_rival(&mut self, member: usize, time: Duration, term: u64) {
-        self.rivalries.entry(term).or_insert(time);
-        if !self.was_blind(time, time) {
-            let message = format!(
-                "member {member} is the second leader of term {term}, although the members could \
-                 have noticed all accidents"
-            );
+    fn check_election(&mut self, record: &Record) {
+        let Record { member, time, .. } = *record;
+        let events = member_events::of(record, &|id| self.members.number(id));
+        let violation = self.elections.violation_in(&events);
+        let Some(rule) = violation.map(|it| it.guarantee) else { return };
+        let Observation::Role { term, .. } = record.observation else { return };
+        // Entries that an invalid election has lost are missing in all later leaders too.
+        let is_consequence = rule == "LEADER_COMPLETENESS" && !self.invalid_elections.is_empty();
+        self.invalid_elections.entry(term).or_insert(time);
+        let campaign = self.roles[&member].last().map_or(time, |(since, _)| *since);
+        if !is_consequence && !self.was_blind(campaign, time) {
+            let message = format!("member {member} wins term {term}, which breaks {rule}");
             self.findings.add_at(time, "one history", message);
         }
     }

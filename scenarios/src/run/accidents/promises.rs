@@ -150,8 +150,8 @@ impl Promises<'_> {
             return true;
         };
         // The entries of rival leaders have equal ids, so Raft does not replace them. They may be applied much later.
-        let begin =
-            term.and_then(|term| self.ledger.rivalries.get(&term)).map_or(time, |at| time.min(*at));
+        let elected = term.and_then(|term| self.ledger.invalid_elections.get(&term));
+        let begin = elected.map_or(time, |at| time.min(*at));
         if self.ledger.was_blind(begin, begin) {
             return true;
         }

@@ -128,12 +128,12 @@ impl Accidents {
         verdict == Some(true) && self.members.cluster.look(member, 0).is_none()
     }
 
-    /// With one history and an intact quorum, all members with true values must serve, or without self-repair the
-    /// intact ones.
+    /// With one history, valid elections and an intact quorum, all members with true values must serve, or without
+    /// self-repair the intact ones.
     fn must_serve(&self, plan: &Plan) -> BTreeSet<usize> {
         let ledger = self.ledger.lock();
         let is_possible = ledger.histories.split.is_none()
-            && ledger.rivalries.is_empty()
+            && ledger.invalid_elections.is_empty()
             && ledger.volumes.are_quorum(|member, _| ledger.is_intact(member));
         let is_due = |member: &usize| match plan.cluster.self_repair {
             true => ledger.has_true_values(*member),

@@ -100,7 +100,7 @@ impl Monitor {
             for record in records {
                 self.memberships.learn(record);
                 self.stored.iter_mut().for_each(|stored| stored.learn(record));
-                member_events::tell(record, &|_| None, &mut self.waiting);
+                self.waiting.extend(member_events::of(record, &|_| None));
             }
             records.len()
         });

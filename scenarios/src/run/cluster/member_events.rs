@@ -26,10 +26,7 @@ pub(crate) fn merge(
     faults: &[FaultRecord],
     clients: Vec<Event>,
 ) -> Vec<Event> {
-    let mut events: Vec<Event> = Vec::new();
-    for record in records {
-        tell(record, names, &mut events);
-    }
+    let mut events: Vec<Event> = records.iter().flat_map(|record| of(record, names)).collect();
     events.extend(faults.iter().filter_map(stop));
     events.extend(repairs(records, names));
     let admitted = admitted(records);
@@ -51,13 +48,12 @@ pub(super) fn stopped(member: usize, time: Duration) -> Event {
     Event::Observed(observation::Observation { time, member, fact: Fact::Stopped })
 }
 
-/// Appends the events for a member's report, preceded by a `Damaged` or `AtRisk` fact if its disk had such a problem.
-pub(crate) fn tell(record: &Record, names: &dyn Fn(u64) -> Option<usize>, events: &mut Vec<Event>) {
+/// Returns the events for a member's report, preceded by a `Damaged` or `AtRisk` fact if its disk had such a problem.
+pub(crate) fn of(record: &Record, names: &dyn Fn(u64) -> Option<usize>) -> Vec<Event> {
     let (time, member) = (micros(record.time), record.member as MemberId);
     let facts = witnessed(record).into_iter().chain(facts(record, names).into_iter().flatten());
-    events
-        .extend(facts.map(|fact| Event::Observed(observation::Observation { time, member, fact })));
-    events.extend(state(record));
+    let observed = |fact| Event::Observed(observation::Observation { time, member, fact });
+    facts.map(observed).chain(state(record)).collect()
 }
 
 /// Returns the problem that the simulated disk had at the time of a report: damage, or unsynced data that was reported
