@@ -76,8 +76,8 @@ pub(super) struct Ledger {
     /// For each member: when it became leader (true), and when it started or took another role (false).
     roles: BTreeMap<usize, Vec<(Duration, bool)>>,
     elections: Invariants,
-    /// When the election of a term broke Raft's rules. The logs may differ from then on, even if nothing is applied.
-    pub(super) invalid_elections: BTreeMap<u64, Duration>,
+    /// When the election of a term broke a rule of Raft. The logs may differ from then on, even if nothing is applied.
+    pub(super) invalid_elections: BTreeMap<(u64, &'static str), Duration>,
     /// Whether a member has received the state of another one.
     pub(super) has_copies: bool,
     /// The members whose last start found no vote for any member, as after a repair.
@@ -212,7 +212,7 @@ impl Ledger {
         let Observation::Role { term, .. } = record.observation else { return };
         // Entries that an invalid election has lost are missing in all later leaders too.
         let is_consequence = rule == "LEADER_COMPLETENESS" && !self.invalid_elections.is_empty();
-        self.invalid_elections.entry(term).or_insert(time);
+        self.invalid_elections.entry((term, rule)).or_insert(time);
         let campaign = self.roles[&member].last().map_or(time, |(since, _)| *since);
         if !is_consequence && !self.was_blind(campaign, time) {
             let message = format!("member {member} wins term {term}, which breaks {rule}");

@@ -150,8 +150,8 @@ impl Promises<'_> {
             return true;
         };
         // The entries of rival leaders have equal ids, so Raft does not replace them. They may be applied much later.
-        let elected = term.and_then(|term| self.ledger.invalid_elections.get(&term));
-        let begin = elected.map_or(time, |at| time.min(*at));
+        let rival = term.and_then(|it| self.ledger.invalid_elections.get(&(it, "ELECTION_SAFETY")));
+        let begin = rival.map_or(time, |at| time.min(*at));
         if self.ledger.was_blind(begin, begin) {
             return true;
         }

@@ -94,14 +94,14 @@ fn rule_under_accidents(checker: &str) -> Option<&'static str> {
         "kept files" => "A repair keeps the damaged files while the disk has room.",
         "last copy" => "The store never removes the last copy of acknowledged data.",
         "liveness: accidents" => {
-            "A cluster with one history and an intact quorum serves again by itself."
+            "A cluster with one history, valid elections and an intact quorum serves again by itself."
         }
         "lost write" => "An acknowledged write is lost only if no member could have known of it.",
         "no quorum" => {
             "A member without a quorum reports no leader, and ends the watches that need one."
         }
         "one history" => {
-            "Members follow one history, unless none of them could have noticed an accident."
+            "Members follow one history and elect valid leaders, unless none could have noticed an accident."
         }
         "silent split" => {
             "Connected members do not serve two histories, and report their conflict."
