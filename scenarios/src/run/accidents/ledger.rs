@@ -76,7 +76,7 @@ pub(super) struct Ledger {
     /// For each member: when it became leader (true), and when it started or took another role (false).
     roles: BTreeMap<usize, Vec<(Duration, bool)>>,
     elections: Invariants,
-    /// When the election of a term broke a rule of Raft. The logs may differ from then on, even if nothing is applied.
+    /// The time of each invalid election. The key is its term and the rule of Raft that it broke.
     pub(super) invalid_elections: BTreeMap<(u64, &'static str), Duration>,
     /// Whether a member has received the state of another one.
     pub(super) has_copies: bool,
@@ -210,7 +210,7 @@ impl Ledger {
         let violation = self.elections.violation_in(&events);
         let Some(rule) = violation.map(|it| it.guarantee) else { return };
         let Observation::Role { term, .. } = record.observation else { return };
-        // Entries that an invalid election has lost are missing in all later leaders too.
+        // Once an invalid election has lost committed entries, later leaders lack them too.
         let is_consequence = rule == "LEADER_COMPLETENESS" && !self.invalid_elections.is_empty();
         self.invalid_elections.entry((term, rule)).or_insert(time);
         let campaign = self.roles[&member].last().map_or(time, |(since, _)| *since);

@@ -101,7 +101,7 @@ fn rule_under_accidents(checker: &str) -> Option<&'static str> {
             "A member without a quorum reports no leader, and ends the watches that need one."
         }
         "one history" => {
-            "Members follow one history and elect valid leaders, unless none could have noticed an accident."
+            "Members follow one history and elect valid leaders, unless no member could have noticed an accident."
         }
         "silent split" => {
             "Connected members do not serve two histories, and report their conflict."
