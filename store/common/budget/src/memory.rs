@@ -11,7 +11,7 @@ use tokio::sync::Mutex;
 
 use crate::account::{Account, Connection, Open};
 use crate::pool::{
-    Charge, DRAINED_BYTES, Exhausted, GUARANTEED_BYTES, INPUT, Kind, Need, OUTPUT, Share,
+    Charge, DRAINED_BYTES, Exhausted, GUARANTEED_BYTES, INPUT, Kind, Need, OUTPUT, REPLIES, Share,
     vital_part,
 };
 use crate::{CONNECTION_WINDOW_BYTES, READ_STEPS, Reason, Turn};
@@ -193,21 +193,22 @@ impl Account {
         Ok(self.charge_when((Kind::Arriving, bytes), |it| &it.requests, has_room).await)
     }
 
-    /// Waits for room, and charges for a response that is about to be read.
+    /// Waits for room, and charges for a response that is about to be read. [Settle](Charge::settle) the charge if it
+    /// stays with the response.
     pub async fn reserve(&self, bytes: usize) -> Charge {
-        let has_room = |it: &Share| it.has_room(&[Kind::Responses], Need::Call);
-        self.charge_when((Kind::Responses, bytes), |it| &it.replies, has_room).await
+        let has_room = |it: &Share| it.has_room(REPLIES, Need::Call);
+        self.charge_when((Kind::Reserved, bytes), |it| &it.replies, has_room).await
     }
 
     /// Like [`Self::reserve`], but leaves room for calls, and has no guaranteed bytes.
     pub async fn reserve_part(&self, bytes: usize) -> Charge {
-        let has_room = |it: &Share| it.has_room_for_step(&[Kind::Responses], Need::Stream);
-        self.charge_when((Kind::Responses, bytes), |it| &it.parts, has_room).await
+        let has_room = |it: &Share| it.has_room_for_step(REPLIES, Need::Stream);
+        self.charge_when((Kind::Reserved, bytes), |it| &it.parts, has_room).await
     }
 
     /// Whether a response may be kept that was read after [`Self::reserve`]. The guarantee does not cover a large one.
     pub fn may_keep(&self, bytes: usize) -> bool {
-        bytes <= GUARANTEED_BYTES || self.lacks(|it| !it.is_flooded(&[Kind::Responses])).is_none()
+        bytes <= GUARANTEED_BYTES || self.lacks(|it| !it.is_flooded(REPLIES)).is_none()
     }
 
     /// Empties a `result` that has failed to grow, and waits until it can grow further. The caller has dropped its
@@ -317,5 +318,25 @@ impl Open {
             }
             self.report(Reason::Memory);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use detcd_runtime::tokio::TokioRuntime;
+
+    use crate::Budget;
+
+    const MIB: usize = 1 << 20;
+
+    #[tokio::test]
+    async fn only_responses_that_wait_for_the_client_refuse_its_calls() {
+        let account = Budget::new::<TokioRuntime>(2 * MIB).account("client");
+        let mut snapshot = account.result();
+        snapshot.set(MIB);
+        let mut reserved = account.reserve(MIB).await;
+        assert!(account.admit(1).is_ok());
+        reserved.settle();
+        assert!(account.admit(1).is_err());
     }
 }

@@ -45,6 +45,8 @@ pub(crate) enum Kind {
     Results,
     /// Events that are not yet part of a response.
     Events,
+    /// Room for a response that is still being read. The client cannot free it by receiving.
+    Reserved,
     /// Bytes that only wait for the client.
     Responses,
 }
@@ -52,7 +54,9 @@ pub(crate) enum Kind {
 /// What short calls hold before they have a result.
 pub(crate) const INPUT: &[Kind] = &[Kind::Calls, Kind::Unread, Kind::Arriving, Kind::Requests];
 /// What waits for a client's streams.
-pub(crate) const OUTPUT: &[Kind] = &[Kind::Events, Kind::Responses];
+pub(crate) const OUTPUT: &[Kind] = &[Kind::Events, Kind::Reserved, Kind::Responses];
+/// Responses, whether they are complete or not.
+pub(crate) const REPLIES: &[Kind] = &[Kind::Reserved, Kind::Responses];
 
 /// What happens to a piece of work without room. Its threshold is the free bytes times half of this value.
 #[derive(Debug, Clone, Copy)]
@@ -210,10 +214,12 @@ impl Charge {
         self.resize(bytes, self.reserved);
     }
 
-    /// Tells that a request has arrived, or that a result is complete and needs no more of its reserved room.
+    /// Tells that a request has arrived, that a response now waits for its client, or that a result is complete and
+    /// needs no more of its reserved room.
     pub fn settle(&mut self) {
         match &self.owner {
             Some((share, Kind::Arriving)) => *self = share.charge(Kind::Requests, self.bytes),
+            Some((share, Kind::Reserved)) => *self = share.charge(Kind::Responses, self.bytes),
             _ => self.resize(self.bytes, 0),
         }
     }
@@ -258,7 +264,7 @@ impl Charge {
     /// Whether the connection may hold more bytes for work that could be postponed.
     pub fn has_spare_room(&self) -> bool {
         self.owner.as_ref().is_none_or(|(share, kind)| match kind {
-            Kind::Events | Kind::Responses => share.is_below(OUTPUT, Need::Spare),
+            kind if OUTPUT.contains(kind) => share.is_below(OUTPUT, Need::Spare),
             kind => share.is_below(&[*kind], Need::Spare),
         })
     }

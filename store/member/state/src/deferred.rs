@@ -82,12 +82,13 @@ impl<R: Runtime> Source<R> {
                 (end, bytes) = (end + 1, bytes + lens[end]);
             }
             let slot = R::timeout(PART_TIME_MAX, sender.reserve()).await.ok()?.ok()?;
-            let charge = self.account.reserve_part(bytes).await;
+            let mut charge = self.account.reserve_part(bytes).await;
             let _turn = self.account.read_turn(bytes).await;
             let rows = match &self.revisions[start..end] {
                 revisions if self.keys_only => self.rows.read::<WithoutValue>(revisions).await,
                 revisions => self.rows.read::<Protobuf>(revisions).await,
             };
+            charge.settle();
             slot.send((KeyValues::Packed(rows.ok()??), charge));
         }
         Some(())

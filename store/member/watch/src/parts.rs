@@ -98,7 +98,7 @@ impl<R: Runtime> Sender<'_, R> {
             let slot =
                 R::timeout(PART_TIME_MAX, self.responses.reserve()).await.map_err(too_slow)?;
             let Ok(slot) = slot else { return Ok(()) };
-            let charge = self.account.reserve_part(part.memory_bytes).await;
+            let mut charge = self.account.reserve_part(part.memory_bytes).await;
             let events = Vec::from_iter(rest.by_ref().take(part.count));
             unsent.set(unsent.bytes() - events.iter().map(|it| memory_of(&it.kv)).sum::<usize>());
             let previous = measured.read(&events).await?;
@@ -108,6 +108,7 @@ impl<R: Runtime> Sender<'_, R> {
                 true => (WatchResponse { events, fragment: rest_bytes > 0, ..head.clone() }, 0),
                 false => (WatchResponse { events, ..std::mem::take(&mut head) }, rest_bytes),
             };
+            charge.settle();
             slot.send(Ok(Box::new(Group { responses: vec![response], rest_bytes, charge })));
         }
         Ok(())

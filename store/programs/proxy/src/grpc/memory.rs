@@ -172,10 +172,12 @@ pub(super) fn keep_result(account: &Account, data: Bytes) -> Bytes {
 /// Charges for a response of a stream, if the connection has room.
 pub(super) fn try_reserve(account: &Account, bytes: usize) -> Option<Charge> {
     let reserved = account.may_keep(bytes).then(|| account.reserve(bytes).now_or_never()).flatten();
-    if reserved.is_none() {
+    let Some(mut charge) = reserved else {
         account.report(Reason::Memory);
-    }
-    reserved
+        return None;
+    };
+    charge.settle();
+    Some(charge)
 }
 
 /// Unlike [`Account::reserve`], this takes no place in a queue. A stream that nobody reads would keep that place.
