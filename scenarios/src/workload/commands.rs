@@ -1,11 +1,10 @@
 //! Converts clients' requests and the commands in members' logs to the same form, so that each log entry can be matched
 //! with its request.
 
-use bytes::Bytes;
 use detcd_api::etcdserverpb::{self as rpc, request_op};
 use detcd_api::peer::{self, command::Command};
 use jepsen_like::history::{
-    Blob, LeaseChange, LeaseId, LockRequest, Operation, Outcome, Request, lock_key, lock_prefix,
+    Blob, LeaseChange, LeaseId, LockRequest, Operation, Outcome, Request, lock_key,
 };
 use jepsen_like::workload::convert::{bytes, delete_range, put, txn};
 use prost::Message as _;
@@ -34,8 +33,8 @@ pub(crate) fn proposed(bytes: &[u8]) -> Vec<Vec<u8>> {
     };
     match command {
         Command::Txn(txn) => {
-            let resigned = resigned_key(&txn).map(|key| resignation(&key));
-            [Command::Txn(txn)].into_iter().chain(resigned).map(normalized).collect()
+            let bare = guarded_write(&txn).cloned().map(bare_txn);
+            [Command::Txn(txn)].into_iter().chain(bare).map(normalized).collect()
         }
         Command::Put(_) | Command::DeleteRange(_) => vec![normalized(command)],
         Command::Compaction(_)
@@ -75,90 +74,34 @@ fn forget_what_to_return(txn: &mut rpc::TxnRequest) {
     }
 }
 
-/// Returns the key if `txn` looks like the resignation of an election candidate. A client whose call ended early never
-/// learned the compared revision, so its request can be matched with the log entry only by the key.
-fn resigned_key(txn: &rpc::TxnRequest) -> Option<Blob> {
-    if let ([compare], [op], []) = (&txn.compare[..], &txn.success[..], &txn.failure[..])
-        && let Some(request_op::Request::RequestDeleteRange(deleted)) = &op.request
-        && *compare == created(deleted.key.clone(), created_revision(compare))
-    {
-        return Some(Blob::from(deleted.key.as_ref()));
-    }
-    None
+/// The first operation of `txn`, if it writes a key under the only condition that this key has a certain creation
+/// revision. All transactions of locks and elections have this form, and their clients may not know that revision.
+fn guarded_write(txn: &rpc::TxnRequest) -> Option<&rpc::RequestOp> {
+    let ([compare], Some(op)) = (&txn.compare[..], txn.success.first()) else { return None };
+    let key = match op.request.as_ref()? {
+        request_op::Request::RequestPut(put) => &put.key,
+        request_op::Request::RequestDeleteRange(delete) => &delete.key,
+        _ => return None,
+    };
+    (compare.key == key && compare.target() == rpc::compare::CompareTarget::Create).then_some(op)
 }
 
-fn created_revision(compare: &rpc::Compare) -> i64 {
-    match compare.target_union {
-        Some(rpc::compare::TargetUnion::CreateRevision(revision)) => revision,
-        _ => 0,
-    }
+fn bare_txn(op: impl Into<rpc::RequestOp>) -> Command {
+    Command::Txn(rpc::TxnRequest { success: vec![op.into()], ..Default::default() })
 }
 
-/// Returns the commands that the lock or election service may propose for a request. The service creates the caller's
-/// key, and deletes it again if the call fails.
+/// The lock or election service creates the caller's key, and deletes it again if the call fails.
 fn lock_commands(request: &LockRequest, is_successful: bool) -> Vec<Command> {
-    match request {
-        LockRequest::Lock { name, lease } => {
-            let key = lock_key(name, *lease);
-            let mut commands = vec![claim(name, &key, *lease), entry(name, *lease)];
-            if !is_successful {
-                commands.extend([deletion(&key), resignation(&key)]);
-            }
-            commands
+    let delete = |key: &Blob| rpc::DeleteRangeRequest::key(bytes(key));
+    match *request {
+        LockRequest::Lock { ref name, lease } => {
+            let key = lock_key(name, lease);
+            let entry = bare_txn(rpc::PutRequest { key: bytes(&key), lease, ..Default::default() });
+            let cleanups = [Command::DeleteRange(delete(&key)), bare_txn(delete(&key))];
+            [entry].into_iter().chain(cleanups.into_iter().filter(|_| !is_successful)).collect()
         }
-        LockRequest::Unlock { key } => vec![deletion(key)],
+        LockRequest::Unlock { ref key } => vec![Command::DeleteRange(delete(key))],
     }
-}
-
-fn deletion(key: &Blob) -> Command {
-    Command::DeleteRange(rpc::DeleteRangeRequest { key: bytes(key), ..Default::default() })
-}
-
-/// The transaction with which the election service deletes a candidate's key after a failed `Campaign` call.
-fn resignation(key: &Blob) -> Command {
-    let delete = rpc::DeleteRangeRequest { key: bytes(key), ..Default::default() };
-    let delete = request_op::Request::RequestDeleteRange(delete);
-    Command::Txn(rpc::TxnRequest {
-        compare: vec![created(bytes(key), 0)],
-        success: vec![rpc::RequestOp { request: Some(delete) }],
-        failure: Vec::new(),
-    })
-}
-
-/// Compares a key's creation revision, which is 0 if the key does not exist.
-fn created(key: Bytes, revision: i64) -> rpc::Compare {
-    use rpc::compare::{CompareResult, CompareTarget, TargetUnion};
-    rpc::Compare {
-        key,
-        result: CompareResult::Equal.into(),
-        target: CompareTarget::Create.into(),
-        target_union: Some(TargetUnion::CreateRevision(revision)),
-        ..Default::default()
-    }
-}
-
-/// Builds the transaction that writes the key if it does not exist, and reads the owner of the lock.
-fn claim(name: &Blob, key: &Blob, lease: LeaseId) -> Command {
-    use rpc::range_request::{SortOrder, SortTarget};
-    let op = |request| rpc::RequestOp { request: Some(request) };
-    let prefix = lock_prefix(name);
-    let mut end = prefix.as_bytes().to_vec();
-    end.last_mut().into_iter().for_each(|last| *last += 1);
-    let owner = op(request_op::Request::RequestRange(rpc::RangeRequest {
-        key: bytes(&prefix),
-        range_end: end.into(),
-        limit: 1,
-        sort_order: SortOrder::Ascend.into(),
-        sort_target: SortTarget::Create.into(),
-        ..Default::default()
-    }));
-    let put = rpc::PutRequest { key: bytes(key), lease, ..Default::default() };
-    let get = rpc::RangeRequest { key: bytes(key), ..Default::default() };
-    Command::Txn(rpc::TxnRequest {
-        compare: vec![created(bytes(key), 0)],
-        success: vec![op(request_op::Request::RequestPut(put)), owner.clone()],
-        failure: vec![op(request_op::Request::RequestRange(get)), owner],
-    })
 }
 
 /// If an applied command grants, revokes or expires a lease, returns the lease ID and the kind of change.
@@ -207,17 +150,4 @@ pub(crate) fn automatic_compaction(command: &[u8]) -> Option<i64> {
         }
         _ => None,
     }
-}
-
-/// The transaction with which the election service creates a candidate's key, or reads the key if it exists.
-fn entry(name: &Blob, lease: LeaseId) -> Command {
-    let op = |request| rpc::RequestOp { request: Some(request) };
-    let key = bytes(&lock_key(name, lease));
-    let put = rpc::PutRequest { key: key.clone(), lease, ..Default::default() };
-    let get = rpc::RangeRequest { key: key.clone(), ..Default::default() };
-    Command::Txn(rpc::TxnRequest {
-        compare: vec![created(key, 0)],
-        success: vec![op(request_op::Request::RequestPut(put))],
-        failure: vec![op(request_op::Request::RequestRange(get))],
-    })
 }

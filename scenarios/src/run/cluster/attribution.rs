@@ -6,21 +6,25 @@
 //! choice is safe: any other assignment that fits the timestamps differs only by swapping equal operations.
 
 use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
 
+use detcd_api::peer;
 use jepsen_like::checker::strict_serializability::made_its_revision;
 use jepsen_like::history::{
     Event, History, LockRequest, Micros, OpId, Operation, Outcome, Request,
 };
+use prost::Message;
 
-use super::member_events::entries;
+use super::member_events::{Entry, entries};
+use crate::run::checks::findings::DETAILS;
 use crate::workload::{commands, proposed};
 use sim::cluster::Record;
 
 /// Operations with equal requests.
 #[derive(Debug, Default)]
 struct EqualRequests {
-    /// Acknowledged operations by the revision that they created.
-    answered: BTreeMap<i64, OpId>,
+    /// Acknowledged operations by the revision that they created, with the times of their calls.
+    answered: BTreeMap<i64, (Micros, OpId)>,
     /// Operations with unknown outcomes, the latest call first.
     unknown: Vec<(Micros, OpId)>,
     /// Refused operations, which must not have had an effect.
@@ -29,43 +33,49 @@ struct EqualRequests {
 
 impl EqualRequests {
     fn add(&mut self, operation: &Operation<'_>) {
-        match operation.outcome {
+        let called = (operation.call, operation.op);
+        match (operation.outcome, operation.request) {
             // The response to a lock request does not show which revisions the request created.
-            Outcome::Ok(_)
-                if matches!(operation.request, Request::Lock(LockRequest::Lock { .. })) =>
-            {
-                self.unknown.push((operation.call, operation.op));
+            (Outcome::Ok(_), Request::Lock(LockRequest::Lock { .. })) | (Outcome::Info(_), _) => {
+                self.unknown.push(called);
             }
-            Outcome::Ok(response) if matches!(operation.request, Request::Lock(_)) => {
-                self.answered.insert(response.header().revision, operation.op);
+            // An unlock also succeeds if another request has deleted the key.
+            (Outcome::Ok(response), Request::Lock(_)) => {
+                self.answered.entry(response.header().revision).or_insert(called);
             }
-            Outcome::Ok(response) if made_its_revision(operation.request, response) => {
-                self.answered.insert(response.header().revision, operation.op);
+            (Outcome::Ok(response), request) if made_its_revision(request, response) => {
+                self.answered.insert(response.header().revision, called);
             }
-            Outcome::Ok(_) => {}
-            Outcome::Fail(_) => self.refused.push(operation.op),
-            Outcome::Info(_) => self.unknown.push((operation.call, operation.op)),
+            (Outcome::Ok(_), _) => {}
+            (Outcome::Fail(_), _) => self.refused.push(operation.op),
         }
     }
 
     /// Returns the operation that created `revision`. `told` is when a member first reported applying it.
     fn take(&mut self, revision: i64, told: Micros) -> Option<OpId> {
-        if let Some(op) = self.answered.get(&revision) {
-            return Some(*op);
-        }
-        if self.unknown.last().is_some_and(|(call, _)| *call <= told) {
-            return self.unknown.pop().map(|(_, op)| op);
-        }
-        // Every remaining candidate was refused or acknowledged with another revision. Returning one anyway makes the
-        // checker report the contradiction.
-        self.refused.first().or_else(|| self.answered.values().next()).copied()
+        let answered = self.answered.get(&revision).copied().filter(|(call, _)| *call <= told);
+        answered.or_else(|| self.unknown.pop_if(|(call, _)| *call <= told)).map(|(_, op)| op)
     }
+
+    /// An operation that was refused, or acknowledged with another revision. Assigning it makes the checker report the
+    /// contradiction.
+    fn contradicted(&self) -> Option<OpId> {
+        self.refused.first().or_else(|| self.answered.values().next().map(|(_, op)| op)).copied()
+    }
+}
+
+#[derive(Default)]
+struct Attribution {
+    /// The operation that created each log entry, by its index.
+    ops: HashMap<u64, OpId>,
+    /// The time and the description of the first write without an operation of its own.
+    first_unrequested: Option<(Duration, String)>,
 }
 
 /// Sets `op` in each `Applied` event to the client operation that created the entry. `events` must be sorted by time.
 pub(crate) fn attribute(records: &[Record], events: &mut Vec<Event>) {
     let history = History::from(std::mem::take(events));
-    let ops = ops(records, &history);
+    let ops = assign(records, &history).ops;
     *events = history.events;
     for event in events {
         if let Event::Applied(applied) = event {
@@ -74,24 +84,38 @@ pub(crate) fn attribute(records: &[Record], events: &mut Vec<Event>) {
     }
 }
 
-/// Maps each log index to the client operation that created the entry.
-fn ops(records: &[Record], history: &History) -> HashMap<u64, OpId> {
-    let mut alike = by_command(history);
-    let mut ops = HashMap::new();
-    let mut before = 1;
-    for (index, entry) in entries(records) {
-        let made = entry.revision == before + 1;
-        before = entry.revision;
-        if !made {
+/// The first write that creates a revision, but belongs to no request of its own.
+pub(crate) fn first_unrequested(
+    records: &[Record],
+    history: &History,
+) -> Option<(Duration, String)> {
+    assign(records, history).first_unrequested
+}
+
+fn assign(records: &[Record], history: &History) -> Attribution {
+    let (mut alike, mut found, mut before) = (by_command(history), Attribution::default(), 1);
+    for (index, Entry { time, revision, command }) in entries(records) {
+        let (made, forms) = (revision == before + 1, proposed(command));
+        before = revision;
+        if !made || forms.is_empty() {
             continue;
         }
-        let command = proposed(entry.command).into_iter().find(|it| alike.contains_key(it));
-        let asked = command.and_then(|command| alike.get_mut(&command));
-        if let Some(op) = asked.and_then(|alike| alike.take(entry.revision, entry.time)) {
-            ops.insert(index, op);
+        let own = forms.iter().find_map(|form| alike.get_mut(form)?.take(revision, time));
+        let requests = forms.iter().find_map(|form| alike.get(form));
+        found.ops.extend(own.or_else(|| requests?.contradicted()).map(|op| (index, op)));
+        if own.is_none() && found.first_unrequested.is_none() {
+            let problem = match requests {
+                None => "that no client has requested",
+                Some(requests) if requests.refused.is_empty() => "more often than it was requested",
+                Some(_) => "that was refused, or more often than it was requested",
+            };
+            let command = format!("{:?}", peer::Command::decode(&command[..]).unwrap_or_default());
+            let details = format!("entry {index} creates revision {revision} with {command:.600}");
+            let message = format!("the log has a write {problem}{DETAILS}{details}");
+            found.first_unrequested = Some((Duration::from_micros(time), message));
         }
     }
-    ops
+    found
 }
 
 fn by_command(history: &History) -> HashMap<Vec<u8>, EqualRequests> {
@@ -107,10 +131,9 @@ fn by_command(history: &History) -> HashMap<Vec<u8>, EqualRequests> {
 #[cfg(test)]
 mod tests {
     use detcd_api::etcdserverpb::DeleteRangeRequest as Sent;
-    use detcd_api::peer;
     use jepsen_like::history::{
         Blob, Compare, CompareResult, CompareTarget, DeleteRangeRequest, DeleteRangeResponse,
-        Header, Info, InfoKind, Request, RequestOp, Response, TxnRequest,
+        Header, Info, InfoKind, LockResponse, Request, RequestOp, Response, TxnRequest,
     };
     use jepsen_like::workload::convert;
 
@@ -133,9 +156,12 @@ mod tests {
         Event::Invoke { time, op, client: op, member: 1, request: Request::DeleteRange(request) }
     }
 
+    fn header(revision: i64) -> Header {
+        Header { revision, ..Header::default() }
+    }
+
     fn answered(op: OpId, time: Micros, revision: i64, deleted: i64) -> Event {
-        let header = Header { revision, ..Header::default() };
-        let response = DeleteRangeResponse { header, deleted, ..DeleteRangeResponse::default() };
+        let response = DeleteRangeResponse { header: header(revision), deleted, prev_kvs: vec![] };
         Event::Ok { time, op, response: Response::DeleteRange(response) }
     }
 
@@ -154,25 +180,24 @@ mod tests {
     }
 
     #[test]
-    fn an_acknowledged_request_gets_the_revision_in_its_response() {
-        let records = [deleted(1, 2), deleted(2, 3)];
-        let clients =
-            vec![invoke(1, 500), lost(1, 5_000), invoke(2, 600), answered(2, 1_500, 2, 1)];
-        assert_eq!(attributed(&records, clients), [Some(2), Some(1)]);
-    }
-
-    #[test]
-    fn equal_requests_with_unknown_outcomes_are_assigned_in_call_order() {
-        let records = [deleted(1, 2), deleted(2, 3)];
-        let clients = vec![invoke(1, 500), lost(1, 900), invoke(2, 1_700), lost(2, 5_000)];
-        assert_eq!(attributed(&records, clients), [Some(1), Some(2)]);
-    }
-
-    #[test]
-    fn a_request_that_deleted_nothing_gets_no_revision() {
-        let records = [deleted(1, 2)];
-        let clients = vec![invoke(1, 500), lost(1, 900), invoke(2, 600), answered(2, 1_500, 2, 0)];
-        assert_eq!(attributed(&records, clients), [Some(1)]);
+    fn each_new_revision_gets_one_of_the_equal_requests() {
+        let (two, one) = (&[deleted(1, 2), deleted(2, 3)][..], &[deleted(1, 2), deleted(2, 2)][..]);
+        let late_unlock = {
+            let (request, header) = (LockRequest::Unlock { key: "k".into() }, header(2));
+            let (request, response) = (Request::Lock(request), LockResponse::Unlock { header });
+            let call = Event::Invoke { time: 1_200, op: 2, client: 2, member: 1, request };
+            [call, Event::Ok { time: 1_500, op: 2, response: Response::Lock(response) }]
+        };
+        for (case, records, second, ops) in [
+            ("acknowledged", two, [invoke(2, 600), answered(2, 1_500, 2, 1)], [Some(2), Some(1)]),
+            ("in call order", two, [invoke(2, 1_700), lost(2, 5_000)], [Some(1), Some(2)]),
+            ("deleted nothing", one, [invoke(2, 600), answered(2, 1_500, 2, 0)], [Some(1), None]),
+            ("no new revision", one, [invoke(2, 600), lost(2, 900)], [Some(1), None]),
+            ("called after the entry", one, late_unlock, [Some(1), None]),
+        ] {
+            let clients = [[invoke(1, 500), lost(1, 900)], second].concat();
+            assert_eq!(attributed(records, clients), ops, "{case}");
+        }
     }
 
     #[test]
@@ -180,6 +205,18 @@ mod tests {
         let records = [deleted(1, 2), deleted(2, 3)];
         let clients = vec![invoke(1, 500), answered(1, 1_500, 2, 1)];
         assert_eq!(attributed(&records, clients), [Some(1), Some(1)]);
+    }
+
+    #[test]
+    fn each_write_in_the_log_needs_a_request_of_its_own() {
+        for (requests, problem) in
+            [(0, Some("no client")), (1, Some("more often than it was requested")), (2, None)]
+        {
+            let history = History::from(Vec::from_iter((0..requests).map(|op| invoke(op, 500))));
+            let found = first_unrequested(&[deleted(1, 2), deleted(2, 3)], &history);
+            assert_eq!(found.is_some(), problem.is_some(), "{requests}");
+            assert!(found.unwrap_or_default().1.contains(problem.unwrap_or_default()));
+        }
     }
 
     #[test]
@@ -197,12 +234,5 @@ mod tests {
         };
         let record = applied(1, 2, peer::command::Command::Txn(convert::txn(&guarded(9))));
         assert_eq!(attributed(&[record], vec![call(1, 5), call(2, 9)]), [Some(2)]);
-    }
-
-    #[test]
-    fn an_entry_without_a_new_revision_gets_no_operation() {
-        let records = [deleted(1, 2), deleted(2, 2)];
-        let clients = vec![invoke(1, 500), lost(1, 900), invoke(2, 600), lost(2, 900)];
-        assert_eq!(attributed(&records, clients), [Some(1), None]);
     }
 }

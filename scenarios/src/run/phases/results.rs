@@ -13,7 +13,7 @@ use sim::trace::{Digest, Recording};
 use super::Run;
 use crate::run::checks::allowed_stops::is_full_disk;
 use crate::run::checks::{lease_checkpoints, needless_refusals, recovered_commits, rejoins};
-use crate::run::cluster::member_events;
+use crate::run::cluster::{attribution, member_events};
 use crate::run::faults::fault_log::FaultRecord;
 use crate::run::faults::fault_sites::{self, Calls};
 use crate::run::faults::misdirected_writes;
@@ -81,6 +81,11 @@ impl Run {
         excused_stops
     }
 
+    /// The records up to the first accident.
+    fn one_history<'r>(&self, records: &'r [Record]) -> &'r [Record] {
+        self.accidents.as_ref().map_or(records, |it| it.before(records))
+    }
+
     /// The records must have one history.
     fn judge_logs(&self, records: &[Record]) {
         if let Some((at, message)) = lease_checkpoints::first_gain(records, &self.plan.cluster) {
@@ -115,7 +120,7 @@ impl Run {
     pub(super) fn finish_with(self, records: &[Record], stopped: Option<Violation>) -> Ran {
         self.accidents.iter().for_each(|it| it.judge(&self.plan, &self.recorder, records));
         let excused_stops = self.judge_stops(records);
-        self.judge_logs(self.accidents.as_ref().map_or(records, |it| it.before(records)));
+        self.judge_logs(self.one_history(records));
         for (at, message) in misdirected_writes::undetected(&self.members) {
             self.findings.add_at(at, "undetected damage", message);
         }
@@ -154,8 +159,11 @@ impl Run {
         {
             self.findings.add_at(at, "needless refusal", message);
         }
-        let findings = self.findings.list();
         let mut reached = rare_states::look(records, &faults, &events);
+        let (history, log) = (History::from(events), self.one_history(records));
+        if let Some((at, message)) = attribution::first_unrequested(log, &history) {
+            self.findings.add_at(at, "unrequested write", message);
+        }
         reached.append(&mut self.work.lock());
         reached.extend(fault_sites::injected_faults(&self.members));
         let ran = Ran {
@@ -165,14 +173,14 @@ impl Run {
             unmatched: self.members.steps.unmatched(),
             reached,
             calls: fault_sites::calls(&self.members),
-            history: History::from(events),
+            history,
             counts,
             digest: self.world.trace().digest(),
             recording: self.world.trace().recording(),
             simulated: self.world.true_time(),
             stopped,
             is_cut_off: false,
-            findings,
+            findings: self.findings.list(),
             left_down: self.members.disks.left_down(),
             faults,
             members: (1..=self.cluster().size())
