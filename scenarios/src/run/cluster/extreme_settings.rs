@@ -10,6 +10,13 @@ use crate::dice::Dice;
 const LONGEST: Duration = Duration::from_nanos(i64::MAX as u64);
 const SHORT: Duration = Duration::from_millis(200);
 pub(crate) const CATCH_UP_MAX: u64 = 70;
+/// No run reaches these limits, but members count the keys, bytes and requests for them.
+const CLIENT_LIMITS: [&str; 4] = [
+    "prefix=k keys=1000000",
+    "prefix=a bytes=1000000000 rate=1000000",
+    "user=user-1 bytes=18446744073709551615 keys=18446744073709551615",
+    "user=root rate=18446744073709551615",
+];
 const HUGE: usize = usize::MAX;
 
 /// Sets about a third of the settings.
@@ -27,6 +34,7 @@ impl Tuner<'_> {
 pub(super) fn draw(dice: &mut Dice, config: &mut Config, is_fast: bool) {
     let mut tuner = Tuner(dice);
     tuner.set(&mut config.snapshot_catchup_entries, &[1, CATCH_UP_MAX]);
+    tuner.set(&mut config.snapshot_send_rate, &[1 << 20, u64::MAX]);
     tuner.set(&mut config.max_learners, &[HUGE]);
     tuner.set(&mut config.max_concurrent_streams, &[16]);
     tuner.set(&mut config.bootstrap_defrag_threshold_megabytes, &[1, u64::MAX]);
@@ -42,6 +50,10 @@ pub(super) fn draw(dice: &mut Dice, config: &mut Config, is_fast: bool) {
         tuner.set(duration, &[Duration::ZERO, SHORT, LONGEST]);
     }
     tuner.set(&mut config.lease_checkpoint_interval, &[Duration::from_secs(1), LONGEST]);
+    // Under a quota, a limit for keys or bytes also limits the history.
+    let is_set = |_: &&str| config.quota_backend_bytes == 0 && tuner.0.percent(50);
+    let limits = CLIENT_LIMITS.into_iter().filter(is_set).map(str::parse);
+    config.client_limits = limits.collect::<Result<_, _>>().expect("the limits are valid");
     if is_fast {
         tuner.set(&mut config.flush_interval, &[Duration::ZERO, SHORT]);
         tuner.set(&mut config.wal_segment_bytes, &[0, 300, 4 << 10]);
