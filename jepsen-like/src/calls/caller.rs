@@ -1,4 +1,5 @@
-//! A client that calls random methods as random users. It repeats calls, overlaps them, and abandons some.
+//! A client that calls random methods as random users. It repeats calls, overlaps them, reads some answers slowly, and
+//! abandons some.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -18,7 +19,7 @@ use tonic::Status;
 
 use super::check::command_of;
 use super::record::{self, decode};
-use super::{Call, Calls, Credential, Limits, Log, Token, methods, wire};
+use super::{Call, Calls, Credential, Limits, Log, Token, health, methods, wire};
 use crate::dice::Dice;
 use crate::history::{Info, InfoKind, OpId, Refusal, RefusalKind, Request};
 use crate::workload::{Channel, End, Endpoints, Recorder, StopSign, WINDOW_BYTES, World, end_of};
@@ -30,6 +31,10 @@ const GROUPS_PER_BULK_WRITE: u64 = 250;
 /// A caller has at most this many groups of calls in flight.
 const GROUPS_MAX: usize = 8;
 const CONFLICTS_PERCENT: u64 = 25;
+const PROBES_PERCENT: u64 = 8;
+const SLOW_PERCENT: u64 = 8;
+/// A few keys fill this window, so the state can change while a member sends an answer.
+const SLOW_WINDOW_BYTES: u32 = 100;
 pub(super) const ROOT: &str = "root";
 
 #[derive(Debug, Clone)]
@@ -49,6 +54,7 @@ pub struct Caller<W: World, L> {
 pub(super) struct Route<C> {
     pub(super) member: usize,
     pub(super) channel: C,
+    is_slow: bool,
 }
 
 /// A caller's channel to each member.
@@ -58,7 +64,7 @@ impl<W: World> Channels<W> {
     /// `None` without an open channel.
     pub(super) fn route(&self, member: usize) -> Option<Route<W::Channel>> {
         let channel = self.lock().get(&member).filter(|channel| !channel.is_closed())?.clone();
-        Some(Route { member, channel })
+        Some(Route { member, channel, is_slow: false })
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<usize, W::Channel>> {
@@ -108,6 +114,10 @@ impl<W: World, L: Log> Caller<W, L> {
         if dice.below(GROUPS_PER_SWEEP) == 0 {
             return self.sweep(&route, &mut dice).await;
         }
+        if self.limits.may_check_health && dice.percent(PROBES_PERCENT) {
+            return self.probe(&route, dice.pick(&health::PAGES)).await;
+        }
+        let route = self.sometimes_slow(route, SLOW_PERCENT, &mut dice).await;
         let mut calls = Vec::new();
         for _ in 0..*dice.pick(&[1, 1, 1, 1, 1, 1, 2, 2, 3, 8]) {
             let (method, request, user) = self.chooser().draw(weights, &mut dice);
@@ -139,13 +149,32 @@ impl<W: World, L: Log> Caller<W, L> {
         Some(route)
     }
 
+    /// With this chance, tries to replace `route` by a new connection with a tiny window.
+    pub(super) async fn sometimes_slow(
+        &self,
+        route: Route<W::Channel>,
+        percent: u64,
+        dice: &mut Dice,
+    ) -> Route<W::Channel> {
+        if !dice.percent(percent) {
+            return route;
+        }
+        let connecting = self.connect(route.member, SLOW_WINDOW_BYTES);
+        self.machine
+            .timeout(self.short_patience(), connecting)
+            .await
+            .ok()
+            .flatten()
+            .unwrap_or(route)
+    }
+
     pub(super) fn short_patience(&self) -> Duration {
         SHORT_PATIENCE + self.machine.slack()
     }
 
     pub(super) async fn connect(&self, member: usize, window: u32) -> Option<Route<W::Channel>> {
         let channel = self.machine.connect(member, PATIENCE, window).await?;
-        Some(Route { member, channel })
+        Some(Route { member, channel, is_slow: window <= SLOW_WINDOW_BYTES })
     }
 
     pub(super) fn patience(&self) -> Duration {
@@ -221,11 +250,15 @@ impl<W: World, L: Log> Caller<W, L> {
         credential: Credential,
         patience: Duration,
     ) -> Option<bool> {
-        let (member, recorder) = (route.member, &self.recorder);
-        let operation = record::request(method.name(), &request).map(|it| (recorder.new_op(), it));
-        if let Some((op, request)) = &operation {
-            recorder.invoke(*op, recorder.new_client(), member as u64, request);
-        }
+        let (&Route { member, is_slow, .. }, recorder) = (route, &self.recorder);
+        let invoke = |request: Request| {
+            let op = recorder.new_op();
+            recorder.invoke(op, recorder.new_client(), member as u64, &request);
+            (op, request)
+        };
+        let operation = record::request(method.name(), &request).map(invoke);
+        let (write, cleanup) = record::lock_writes(method.name(), &request).unzip();
+        let [write, cleanup] = [write, cleanup.flatten()].map(|it| it.map(|it| invoke(it).0));
         let begin = self.log.position(member);
         let token = credential.token().map(|token| token.text.as_str());
         let calling = wire::call(route.channel.clone(), method, token, request.clone());
@@ -233,7 +266,11 @@ impl<W: World, L: Log> Caller<W, L> {
         if let Some((op, request)) = &operation {
             self.record_end(*op, method, request, answer.as_ref());
         }
-        let mut call = Call { method, request, credential, member, begin, end: begin, answer };
+        if let Some(write) = write {
+            self.record_lock_end(write, cleanup, answer.as_ref());
+        }
+        let mut call =
+            Call { method, request, credential, member, begin, end: begin, is_slow, answer };
         if let Some(Ok(response)) = &call.answer {
             self.log.succeeded(command_of(&call), response);
         }
@@ -252,6 +289,31 @@ impl<W: World, L: Log> Caller<W, L> {
         has_succeeded
     }
 
+    /// Ends the operations of [`record::lock_writes`]. A success does not show which revision a write has created.
+    fn record_lock_end(
+        &self,
+        write: OpId,
+        cleanup: Option<OpId>,
+        answer: Option<&Result<Bytes, Status>>,
+    ) {
+        let is_refused = |status: &Status| {
+            matches!(end_of(status), End::Fail(_))
+                || Error::from_status(status) == Some(Error::ElectionNotLeader)
+        };
+        let without_effect = match answer {
+            Some(Ok(_)) => cleanup,
+            // A call with a cleanup has several steps, and may be refused after the first.
+            Some(Err(status)) if cleanup.is_none() && is_refused(status) => Some(write),
+            Some(Err(_)) | None => None,
+        };
+        for op in [write].into_iter().chain(cleanup) {
+            match without_effect == Some(op) {
+                true => self.recorder.fail(op, not_served("the answer excludes this write")),
+                false => self.recorder.info(op, Info::from(InfoKind::Unknown)),
+            }
+        }
+    }
+
     fn record_end(
         &self,
         op: OpId,
@@ -268,12 +330,13 @@ impl<W: World, L: Log> Caller<W, L> {
                 }
             }
             // The model judges the reason. The history only needs to know that the call had no effect.
-            Some(Err(End::Fail(Refusal { text, .. }))) => {
-                let text = format!("refused: {text}");
-                recorder.fail(op, Refusal { kind: RefusalKind::NotServed, text });
-            }
+            Some(Err(End::Fail(Refusal { text, .. }))) => recorder.fail(op, not_served(&text)),
             Some(Err(End::Info(info))) => recorder.info(op, info),
             None => recorder.info(op, Info::from(InfoKind::Timeout)),
         }
     }
+}
+
+fn not_served(reason: &str) -> Refusal {
+    Refusal { kind: RefusalKind::NotServed, text: format!("refused: {reason}") }
 }

@@ -10,9 +10,12 @@ use prost_reflect::{DynamicMessage, MessageDescriptor};
 use tonic::{Code, Status};
 
 use super::record::decode;
-use super::{Call, Calls, Credential, Position, Timeline, check_tokens, check_watches};
-use crate::history::{Blob, Micros};
-use crate::model::{Accounts, Answer, Command, Effect, Requester, Span, Store};
+use super::{
+    Call, Calls, Credential, Position, Timeline, check_locks, check_proxy, check_tokens,
+    check_watches, health,
+};
+use crate::history::Micros;
+use crate::model::{Accounts, Answer, Command, Effect, Requester, Store};
 
 /// A member checks these against its own state, without a read index.
 const LOCAL_REFUSALS: [Error; 7] = [
@@ -25,7 +28,8 @@ const LOCAL_REFUSALS: [Error; 7] = [
     Error::NoSpace,
 ];
 /// The permission for these is checked in an earlier state than the one that answers.
-const CHECKED_EARLY: [&str; 4] = ["LeaseGrant", "LeaseKeepAlive", "LeaseTimeToLive", "Alarm"];
+const CHECKED_EARLY: [&str; 5] =
+    ["LeaseGrant", "LeaseKeepAlive", "LeaseTimeToLive", "Alarm", "Status"];
 /// A call of these methods can fail with these errors after its permission was checked.
 const LATE_REFUSALS: [Error; 2] = [Error::NoSpace, Error::LeaseExist];
 const REPORT_DELAY: Micros = 1_000_000;
@@ -52,6 +56,8 @@ pub struct Options {
     pub has_true_clocks: bool,
     /// Whether the cluster has only one member, so that a proxy cannot turn to one that lags.
     pub has_one_member: bool,
+    /// Whether the endpoint is a proxy with `--experimental-serializable-ordering`.
+    pub orders_reads: bool,
     /// Whether the cluster always has several voters.
     pub needs_quorum: bool,
 }
@@ -61,6 +67,16 @@ impl Options {
     /// lag. The period is extended, because a member may answer before it reports the event.
     pub(super) fn has_load_between(&self, begin: Position, end: Position) -> bool {
         self.state_loads.iter().any(|time| (begin.time..end.time + REPORT_DELAY).contains(time))
+    }
+
+    pub(super) fn is_healthy(&self, begin: Position, end: Position) -> bool {
+        self.healthy.start <= begin.time && end.time < self.healthy.end
+    }
+
+    /// Whether the cluster needs a quorum of several members, and none has replied in this period.
+    pub(super) fn lacks_quorum(&self, begin: Position, end: Position) -> bool {
+        let contacts = |at: Position| (at.committed, at.confirmations);
+        self.needs_quorum && contacts(begin) == contacts(end)
     }
 }
 
@@ -82,12 +98,14 @@ pub fn check(timeline: &Timeline, calls: &Calls, options: &Options) -> Option<Pr
         let checked = check_header(timeline, call)
             .and_then(|()| check_tokens::check_age(timeline, &recorded, call, options))
             .and_then(|()| check_tokens::check_refusal(timeline, call, options))
-            .and_then(|()| check_own_writes(timeline, &recorded.calls, call, options))
+            .and_then(|()| check_proxy::check(timeline, &recorded.calls, call, options))
+            .and_then(|()| check_locks::check(timeline, call, options))
             .and_then(|()| check_quorum(call, options))
             .and_then(|()| check_service(call, options));
         let time = || format!("the call took {} µs", call.end.time - call.begin.time);
         problems.extend(checked.err().map(|summary| problem(call, summary, &time())));
     }
+    problems.extend(recorded.probes.iter().filter_map(|it| health::check(timeline, it, options)));
     let streams = recorded.streams.iter();
     problems.extend(streams.filter_map(|it| check_watches::check(timeline, it, options).err()));
     problems.into_iter().min_by_key(|problem| problem.period.end)
@@ -207,6 +225,9 @@ impl<'a> Open<'a> {
             (_, Some(Error::InvalidAuthToken | Error::AuthOldRevision | Error::Corrupt)) => false,
             (_, Some(Error::NotSupportedForLearner)) => false,
             (_, Some(Error::PermissionDenied | Error::UserEmpty)) => true,
+            (_, Some(Error::ElectionNoLeader)) => true,
+            // `Campaign` fails like this if its key is replaced between two of its steps.
+            (_, Some(Error::ElectionNotLeader)) => call.method.name() == "Proclaim",
             _ => Store::knows_refusals(call.method.name()),
         };
         let is_local =
@@ -357,7 +378,7 @@ fn is_linearizable(call: &Call) -> bool {
         }
         "Put" | "DeleteRange" | "Compact" | "LeaseGrant" | "LeaseRevoke" | "Alarm" => true,
         "LeaseKeepAlive" | "LeaseTimeToLive" => true,
-        _ => call.method.parent_service().name() == "Auth",
+        _ => ["Auth", "Lock", "Election"].contains(&call.method.parent_service().name()),
     }
 }
 
@@ -367,7 +388,7 @@ pub(super) fn revision_of_keys(call: &Call) -> Option<i64> {
     header(call).filter(|_| is_for_keys).map(|header| header.revision)
 }
 
-fn header(call: &Call) -> Option<ResponseHeader> {
+pub(super) fn header(call: &Call) -> Option<ResponseHeader> {
     let field = call.method.output().get_field(1).filter(|field| field.name() == "header");
     let response = field.and(call.answer.as_ref()?.as_ref().ok())?;
     // This type has only the header, so decoding skips the other fields.
@@ -375,9 +396,9 @@ fn header(call: &Call) -> Option<ResponseHeader> {
 }
 
 fn check_header(timeline: &Timeline, call: &Call) -> Result<(), String> {
-    let Some(header) = header(call).filter(|_| Store::knows_refusals(call.method.name())) else {
-        return Ok(());
-    };
+    // As in etcd, the responses about members have no revision.
+    let has_revision = call.method.parent_service().name() != "Cluster";
+    let Some(header) = header(call).filter(|_| has_revision) else { return Ok(()) };
     // The leader answers these, but the called member adds the header.
     let is_forwarded = ["LeaseKeepAlive", "LeaseTimeToLive"].contains(&call.method.name());
     let is_current = is_linearizable(call) && !is_forwarded;
@@ -389,54 +410,11 @@ fn check_header(timeline: &Timeline, call: &Call) -> Result<(), String> {
     Err("has a wrong header".to_owned())
 }
 
-/// A proxy may answer a read from its cache, but not after it has acknowledged a write to those keys.
-fn check_own_writes(
-    timeline: &Timeline,
-    calls: &[Call],
-    read: &Call,
-    options: &Options,
-) -> Result<(), String> {
-    let is_checked = options.has_one_member && read.method.name() == "Range";
-    let Some(seen) = is_checked.then(|| revision_of_keys(read)).flatten() else { return Ok(()) };
-    let request: RangeRequest = decode(&read.request);
-    if request.revision > 0 || seen >= timeline.at(read.begin.committed).revision {
-        return Ok(());
-    }
-    let (key, end) = (Blob::from(&request.key[..]), Blob::from(&request.range_end[..]));
-    let earlier = calls.iter().filter(|it| it.end.time < read.begin.time && has_written(it));
-    let earlier = earlier.filter(|it| !options.has_load_between(it.begin, read.end));
-    let unseen = earlier.filter_map(revision_of_keys).filter(|revision| *revision > seen);
-    let mut changes = unseen.flat_map(|revision| timeline.store().keys.changes_at(revision));
-    match changes.any(|change| Span::new(&key, &end).contains(change.kv.key.as_bytes())) {
-        true => Err("misses a write that its endpoint has acknowledged".to_owned()),
-        false => Ok(()),
-    }
-}
-
-fn has_written(call: &Call) -> bool {
-    fn writes(txn: &TxnResponse) -> bool {
-        txn.responses.iter().any(|op| match &op.response {
-            Some(response_op::Response::ResponsePut(_)) => true,
-            Some(response_op::Response::ResponseDeleteRange(response)) => response.deleted > 0,
-            Some(response_op::Response::ResponseTxn(nested)) => writes(nested),
-            Some(response_op::Response::ResponseRange(_)) | None => false,
-        })
-    }
-    let Some(Ok(response)) = &call.answer else { return false };
-    match call.method.name() {
-        "DeleteRange" => decode::<DeleteRangeResponse>(response).deleted > 0,
-        "Txn" => writes(&decode(response)),
-        method => method == "Put",
-    }
-}
-
 /// A linearizable call needs a reply from a quorum between its begin and its end. A member that skips this step usually
 /// still gives the right answer, so a check of the answer alone would rarely find the bug.
 fn check_quorum(call: &Call, options: &Options) -> Result<(), String> {
-    let contacts = |at: Position| (at.committed, at.confirmations);
-    let is_alone = contacts(call.begin) == contacts(call.end);
     match call.answer {
-        Some(Ok(_)) if options.needs_quorum && is_alone && is_linearizable(call) => {
+        Some(Ok(_)) if options.lacks_quorum(call.begin, call.end) && is_linearizable(call) => {
             Err("succeeds without asking a quorum".to_owned())
         }
         _ => Ok(()),
@@ -445,20 +423,19 @@ fn check_quorum(call: &Call, options: &Options) -> Result<(), String> {
 
 /// Timers and retries hide a lost wake-up: the answer is still right, but late.
 fn check_service(call: &Call, options: &Options) -> Result<(), String> {
-    let is_healthy =
-        options.healthy.start <= call.begin.time && call.end.time < options.healthy.end;
     // A renewal polls while the lease begins or ends.
-    let may_wait = ["Compact", "LeaseKeepAlive"].contains(&call.method.name());
-    let is_quick = Store::knows_refusals(call.method.name()) && !may_wait;
-    let walks = ["Range", "RangeStream", "DeleteRange", "Txn"].contains(&call.method.name());
+    let (method, may_wait) = (call.method.name(), ["Compact", "LeaseKeepAlive"]);
+    let is_quick = Store::knows_refusals(method) && !may_wait.contains(&method)
+        || ["Unlock", "Proclaim", "Resign", "Leader", "Status", "MemberList"].contains(&method);
+    let walks = ["Range", "RangeStream", "DeleteRange", "Txn", "Leader"].contains(&method);
     let limit = options.latency_max.max(if walks { options.walk_time } else { 0 });
     match &call.answer {
-        _ if !is_healthy || !is_quick => Ok(()),
+        _ if !options.is_healthy(call.begin, call.end) || !is_quick => Ok(()),
         Some(Err(status)) if options.may_lack_memory && lacks_memory(status) => Ok(()),
         Some(Err(status)) if is_outage(status) => {
             Err(format!("fails with \"{}\" in a healthy cluster", status.message()))
         }
-        _ if call.end.time - call.begin.time > limit => {
+        _ if !call.is_slow && call.end.time - call.begin.time > limit => {
             Err("is slow in a healthy cluster".to_owned())
         }
         _ => Ok(()),

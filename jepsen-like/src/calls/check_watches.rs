@@ -243,9 +243,9 @@ impl<'a> Checker<'a> {
 
     /// In a healthy cluster, a waiting client has no overdue response.
     fn silence(&self, since: Position) -> Checked {
-        let Options { healthy, latency_max, .. } = self.options;
-        let is_healthy = healthy.start <= self.stream.opened.time && self.now.time < healthy.end;
-        if !is_healthy || self.now.time - since.time <= *latency_max {
+        let latency_max = self.options.latency_max;
+        let is_healthy = self.options.is_healthy(self.stream.opened, self.now);
+        if !is_healthy || self.now.time - since.time <= latency_max {
             return Ok(());
         }
         let overdue = self.now.time - latency_max;

@@ -55,7 +55,7 @@ impl<W: World, L: Log> Caller<W, L> {
                 (_, "RoleGrantPermission" | "DeleteRange" | "RangeStream") => 16,
                 (_, "Compact" | "UserGrantRole" | "UserAdd" | "RoleAdd" | "AuthEnable") => 6,
                 ("Lease", _) => 6,
-                ("Auth", _) | (_, "Alarm") => 3,
+                ("Auth" | "Lock" | "Election", _) | (_, "Alarm") => 3,
                 _ => 1,
             };
             let of_service = *self.machine.dice(method.parent_service().name()).pick(&[1, 1, 4]);
@@ -161,7 +161,8 @@ impl<L: Log> Chooser<'_, L> {
 }
 
 fn draw_user(method: &MethodDescriptor, focus: &Focus, dice: &mut Dice) -> Option<String> {
-    let is_for_all = ["KV", "Lease", "Watch"].contains(&method.parent_service().name());
+    let is_for_all =
+        ["KV", "Lease", "Watch", "Lock", "Election"].contains(&method.parent_service().name());
     let user = match dice.weighted(&[if is_for_all { 4 } else { 150 }, 15, 1]) {
         0 => ROOT,
         1 => focus.grant.user.as_deref().unwrap_or(ROOT),

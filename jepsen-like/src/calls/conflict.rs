@@ -40,14 +40,18 @@ impl<W: World, L: Log> Caller<W, L> {
             self.send_draft(&routes[0], &other, &reader).await;
         }
         let (overlaps, [delay, other_delay]) = (dice.percent(60), [(); 2].map(|()| lead(dice)));
+        let reading = match overlaps {
+            true => Some(self.sometimes_slow(dice.pick(&routes).clone(), 25, dice).await),
+            false => None,
+        };
         let writing = async {
             self.machine.sleep(delay).await;
             self.send_draft(first, &write, &writer).await;
         };
         let overlapping = async {
-            if overlaps {
+            if let Some(reading) = reading {
                 self.machine.sleep(other_delay).await;
-                self.send_draft(dice.pick(&routes), &other, &reader).await;
+                self.send_draft(&reading, &other, &reader).await;
             }
         };
         join(writing, overlapping).await;
@@ -73,10 +77,13 @@ impl<W: World, L: Log> Caller<W, L> {
     fn draw_conflict(&self, dice: &mut Dice) -> Option<(Draft, Draft)> {
         let (focus, has_users) =
             self.log.look(|store| (Focus::fixed(store, dice), store.tables.accounts.is_enabled));
-        let service = ["KV", "Lease", "Auth"][dice.weighted(&[4, 2, 4 * u64::from(has_users)])];
+        let weights = [8, 4, 1, 8 * u64::from(has_users)];
+        let service = ["KV", "Lease", "Election", "Auth"][dice.weighted(&weights)];
         let mut draft = |services: &[&str]| {
             let service = *dice.pick(services);
-            let of_service = |it: &&MethodDescriptor| it.parent_service().name() == service;
+            let of_service = |it: &&MethodDescriptor| {
+                it.parent_service().name() == service && it.name() != "Observe"
+            };
             let method = *dice.pick(&Vec::from_iter(METHODS.iter().filter(of_service)));
             self.chooser().draw_about(method, &focus, dice)
         };

@@ -179,6 +179,8 @@ impl<'a> Generator<'a> {
                 "key" | "name" | "user" | "role" | "ID" | "password" | "perm" | "memberID" => 98,
                 "revision" if kind.name() == "CompactionRequest" => 98,
                 "value" | "TTL" | "action" | "permType" | "result" | "target" => 80,
+                "leader" | "rev" => 95,
+                "lease" if kind.package_name() != "etcdserverpb" => 95,
                 "range_end" => 55,
                 "lease" => 30,
                 "ignore_value" | "ignore_lease" | "hashedPassword" | "options" => density / 4,
@@ -251,6 +253,7 @@ impl<'a> Generator<'a> {
             Kind::Bool => Value::Bool(true),
             Kind::Bytes => Value::Bytes(Bytes::from(match field.name() {
                 "value" => self.stored_value(),
+                "name" => self.lock_name(),
                 name => self.key(name, field.parent_message().name()),
             })),
             Kind::String => Value::String(self.text(field)),
@@ -294,6 +297,13 @@ impl<'a> Generator<'a> {
         key
     }
 
+    /// Usually the name of the lock that the key in the focus waits for, if that key has a slash.
+    fn lock_name(&mut self) -> Vec<u8> {
+        let mut key = self.key("name", "");
+        key.truncate(key.iter().rposition(|byte| *byte == b'/').unwrap_or(key.len()));
+        key
+    }
+
     fn lease(&mut self) -> i64 {
         let leases = &self.store.tables.leases;
         let any = leases.keys().nth(self.dice.index(leases.len())).copied();
@@ -319,6 +329,7 @@ impl<'a> Generator<'a> {
             (_, "TTL") => *self.dice.pick(&[1, 2, 3, 3_600, 3_600, 9_000_000_000]),
             (_, "version") => kv.version + near,
             (_, "limit" | "watch_id") => self.dice.between(1..=4).cast_signed(),
+            (_, "rev") => kv.create_revision + near,
             (_, name) if name.ends_with("create_revision") => kv.create_revision + near,
             (_, name) if name.ends_with("mod_revision") => kv.mod_revision + near,
             (_, name) if name.ends_with("revision") => {

@@ -1,14 +1,13 @@
 //! Keeps random requests from wrecking the cluster for its other clients.
 
-use bytes::Bytes;
 use detcd_api::etcdserverpb::AlarmType;
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use prost_reflect::{DynamicMessage, MethodDescriptor, Value};
 
+use crate::workload::is_locker_name;
+
 /// No client is granted a lease with this id. Clients use the numbers of their operations as ids, which are far lower.
 const ABSENT_LEASE: i64 = 404 << 40;
-/// No client writes this key.
-const ABSENT_KEY: &[u8] = b"absent";
 
 /// What the callers may do. Root always keeps its password and its role.
 #[derive(Debug, Clone, Copy, Default)]
@@ -19,6 +18,10 @@ pub struct Limits {
     pub may_raise_alarms: bool,
     /// Whether they may write over a thousand keys or two megabytes at once.
     pub may_write_in_bulk: bool,
+    /// Whether they may wait for a lock or an election.
+    pub may_take_locks: bool,
+    /// Whether their endpoints serve the health pages of members.
+    pub may_check_health: bool,
     /// In seconds.
     pub ttl_min: i64,
 }
@@ -42,18 +45,19 @@ impl Limits {
                 let ttl = request.get_field_by_name_mut("TTL").and_then(Value::as_i64_mut);
                 ttl.into_iter().for_each(|ttl| *ttl = self.ttl_min.max(*ttl));
             }
-            // The workload has clients for locks and elections, whose histories have checkers of their own.
-            ("Lock" | "Election", _) => {
-                request.try_set_field_by_name("lease", Value::I64(ABSENT_LEASE)).ok();
-                let key = Value::Bytes(Bytes::from_static(ABSENT_KEY));
-                request.try_set_field_by_name("key", key.clone()).ok();
-                let leader = request.get_field_by_name_mut("leader");
-                if let Some(leader) = leader.and_then(Value::as_message_mut) {
-                    leader.set_field_by_name("key", key);
-                    leader.set_field_by_name("lease", Value::I64(ABSENT_LEASE));
-                    // With revision 0, `Proclaim` would create the key.
-                    leader.set_field_by_name("rev", Value::I64(1));
+            (_, "Lock" | "Campaign") => {
+                // A locker's history assumes that its own call creates its key.
+                let name = request.get_field_by_name("name").and_then(|it| it.as_bytes().cloned());
+                let may_wait = self.may_take_locks && !name.is_some_and(|it| is_locker_name(&it));
+                if !may_wait {
+                    request.clear_field_by_name("lease");
                 }
+                name_lease(request);
+            }
+            (_, "Proclaim" | "Resign") if request.has_field_by_name("leader") => {
+                let leader =
+                    request.get_field_by_name_mut("leader").and_then(Value::as_message_mut);
+                leader.into_iter().for_each(name_lease);
             }
             _ => {}
         }
@@ -73,5 +77,12 @@ impl Limits {
             Some(_) => self.may_raise_alarms && request.has_field_by_name("memberID"),
             None => false,
         }
+    }
+}
+
+/// Makes a request without a lease fail. The member would otherwise grant one that the history does not know.
+fn name_lease(message: &mut DynamicMessage) {
+    if !message.has_field_by_name("lease") {
+        message.set_field_by_name("lease", Value::I64(ABSENT_LEASE));
     }
 }

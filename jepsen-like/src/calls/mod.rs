@@ -7,11 +7,14 @@
 mod bulk_write;
 mod caller;
 mod check;
+mod check_locks;
+mod check_proxy;
 mod check_tokens;
 mod check_watches;
 mod choose;
 mod conflict;
 mod generate;
+mod health;
 mod limits;
 pub mod methods;
 mod offline;
@@ -124,6 +127,8 @@ struct Call {
     member: usize,
     begin: Position,
     end: Position,
+    /// Whether the caller received the answer through a tiny window.
+    is_slow: bool,
     /// `None` if the caller stopped waiting.
     answer: Option<Result<Bytes, Status>>,
 }
@@ -152,6 +157,7 @@ pub struct Calls(Arc<Mutex<Recorded>>);
 struct Recorded {
     calls: Vec<Call>,
     streams: Vec<WatchStream>,
+    probes: Vec<health::Probe>,
     /// Old tokens stay, because the store must refuse them.
     tokens: Vec<Arc<Token>>,
     /// How often callers have chosen each.

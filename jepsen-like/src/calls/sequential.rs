@@ -40,7 +40,7 @@ impl Log for OwnLog {
     fn succeeded(&self, command: Command, response: &[u8]) {
         let mut timeline = self.lock();
         let revision = match command.method {
-            "Put" | "DeleteRange" | "Txn" | "LeaseRevoke" => {
+            "Put" | "DeleteRange" | "Txn" | "LeaseRevoke" | "Unlock" | "Proclaim" | "Resign" => {
                 decode::<AuthEnableResponse>(response).header.unwrap_or_default().revision
             }
             _ => timeline.store().keys.revision(),
@@ -98,8 +98,8 @@ pub async fn run<W: World>(machine: W, count: usize) -> Result<Calls, Problem> {
         limits: Limits {
             may_disable_auth: true,
             may_raise_alarms: true,
-            may_write_in_bulk: false,
             ttl_min: 3_600,
+            ..Limits::default()
         },
         certificate: None,
     };

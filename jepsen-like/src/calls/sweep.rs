@@ -11,7 +11,7 @@ use prost::Message;
 use super::caller::{Caller, ROOT, Route};
 use super::choose::Draft;
 use super::watcher::OpenWatch;
-use super::{Credential, Log, methods};
+use super::{Credential, Log, health, methods};
 use crate::dice::Dice;
 use crate::model::{Grant, Store};
 use crate::workload::{WINDOW_BYTES, World};
@@ -36,6 +36,9 @@ impl<W: World, L: Log> Caller<W, L> {
     pub(super) async fn sweep(&self, route: &Route<W::Channel>, dice: &mut Dice) -> Option<()> {
         self.try_revoked_tokens(route, ITEMS_MAX).await?;
         self.send_all(route, self.log.look(reads), dice).await?;
+        if self.limits.may_check_health {
+            self.probe(route, dice.pick(&health::PAGES)).await?;
+        }
         let first = self.log.look(watch_of_history);
         self.finish_watch(self.open_watch(route.clone(), first, dice).await?).await;
         Some(())
@@ -90,7 +93,7 @@ fn reads(store: &Store) -> Vec<Draft> {
     let oldest = RangeRequest { revision: store.keys.compacted(), ..RangeRequest::all() };
     let mut reads = vec![draft("Range", &RangeRequest::all(), ROOT), draft("Range", &oldest, ROOT)];
     // For these methods, the empty request lists everything.
-    let lists = ["LeaseLeases", "Alarm", "AuthStatus", "UserList", "RoleList"];
+    let lists = ["LeaseLeases", "Alarm", "Status", "AuthStatus", "UserList", "RoleList"];
     reads.extend(lists.map(|method| draft(method, &(), ROOT)));
     for &id in store.tables.leases.keys().take(ITEMS_MAX) {
         if store.tables.leases[&id] >= LASTING_TTL {

@@ -6,6 +6,10 @@ use detcd_api::authpb::permission::Type;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::*;
 use detcd_api::mvccpb::{Event, KeyValue};
+use detcd_api::v3electionpb::{
+    CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse,
+};
+use detcd_api::v3lockpb::{LockResponse, UnlockRequest, UnlockResponse};
 use prost::Message;
 
 use super::*;
@@ -35,9 +39,12 @@ impl Cluster {
     }
 
     fn judge(&self, calls: Vec<Call>, streams: Vec<WatchStream>) -> Option<String> {
-        let calls = Calls(Arc::new(Mutex::new(Recorded { calls, streams, ..Recorded::default() })));
         let options = Options { has_true_clocks: true, has_one_member: true, ..Options::default() };
-        check(&self.0, &calls, &options).map(|it| it.summary)
+        self.judge_with(Recorded { calls, streams, ..Recorded::default() }, &options)
+    }
+
+    fn judge_with(&self, recorded: Recorded, options: &Options) -> Option<String> {
+        check(&self.0, &Calls(Arc::new(Mutex::new(recorded))), options).map(|it| it.summary)
     }
 
     fn accepts(&self, call: Call) -> bool {
@@ -66,6 +73,7 @@ fn call(
         member: 1,
         begin: at(indexes[0]),
         end: at(indexes[1]),
+        is_slow: false,
         answer: Some(answer.map(|it| it.encode_to_vec().into()).map_err(Status::from)),
     }
 }
@@ -88,7 +96,7 @@ fn read(version: i64, serializable: bool, indexes: [u64; 2]) -> Call {
 }
 
 #[test]
-fn a_linearizable_read_needs_a_quorum() {
+fn a_linearizable_read_or_health_check_needs_a_quorum() {
     let (cluster, options) =
         (Cluster::with_two_puts(), Options { needs_quorum: true, ..Options::default() });
     for (serializable, confirmations, is_right) in
@@ -96,9 +104,15 @@ fn a_linearizable_read_needs_a_quorum() {
     {
         let mut call = read(2, serializable, [2, 2]);
         call.end.confirmations = confirmations;
-        let calls = Calls::default();
-        calls.lock().calls.push(call);
-        assert_eq!(check(&cluster.0, &calls, &options).is_none(), is_right);
+        let (page, Call { begin, end, .. }) = (&health::PAGES[usize::from(serializable)], &call);
+        let probes =
+            vec![health::Probe { page, member: 1, begin: *begin, end: *end, passes: true }];
+        for recorded in [
+            Recorded { calls: vec![call], ..Recorded::default() },
+            Recorded { probes, ..Recorded::default() },
+        ] {
+            assert_eq!(cluster.judge_with(recorded, &options).is_none(), is_right);
+        }
     }
 }
 
@@ -139,6 +153,30 @@ fn a_cached_read_shows_the_writes_that_its_endpoint_has_acknowledged() {
     for (version, indexes, is_right) in [(1, [1, 3], true), (2, [3, 3], true), (1, [3, 3], false)] {
         let problem = cluster.judge(vec![put.clone(), read(version, true, indexes)], Vec::new());
         assert_eq!(problem.is_none(), is_right, "{version} {indexes:?}");
+    }
+}
+
+#[test]
+fn a_cached_read_shows_an_acknowledged_unlock() {
+    let mut cluster = Cluster::with_two_puts();
+    cluster.commit("DeleteRange", &DeleteRangeRequest::key("a"));
+    let request = UnlockRequest { key: "a".into() };
+    let unlock = call("Unlock", &request, [2, 3], Ok(UnlockResponse { header: header(4) }));
+    for (indexes, is_right) in [([3, 4], true), ([4, 4], false)] {
+        let problem = cluster.judge(vec![unlock.clone(), read(2, true, indexes)], Vec::new());
+        assert_eq!(problem.is_none(), is_right, "{indexes:?}");
+    }
+}
+
+#[test]
+fn a_proxy_that_orders_reads_never_goes_back() {
+    for (orders_reads, indexes, is_right) in
+        [(true, [2, 3], true), (true, [3, 3], false), (false, [3, 3], true)]
+    {
+        let calls = vec![read(2, true, [2, 2]), read(1, true, indexes)];
+        let recorded = Recorded { calls, ..Recorded::default() };
+        let options = Options { orders_reads, ..Options::default() };
+        assert_eq!(Cluster::with_two_puts().judge_with(recorded, &options).is_none(), is_right);
     }
 }
 
@@ -256,4 +294,104 @@ fn a_watcher_gets_each_event_once_and_in_order() {
 fn only_a_fragment_before_further_events_announces_another() {
     assert!(may_get([(1, true), (2, false)].into_iter()));
     assert!(!may_get([(1, true), (2, true)].into_iter()));
+}
+
+/// The keys `l/1` and `l/2` are created at the indexes 1 and 2, and deleted at the indexes 4 and 7.
+fn two_waiters() -> Cluster {
+    let mut cluster = Cluster::default();
+    for key in ["l/1", "l/2", "other", "-l/1", "other", "other", "-l/2"] {
+        match key.strip_prefix('-') {
+            Some(key) => cluster.commit("DeleteRange", &DeleteRangeRequest::key(key)),
+            None => cluster.commit("Put", &PutRequest::new(key, "")),
+        };
+    }
+    cluster
+}
+
+fn second_waiter(value: &'static str) -> CampaignRequest {
+    CampaignRequest { name: "l".into(), lease: 2, value: value.into() }
+}
+
+#[test]
+fn a_lock_is_granted_only_to_the_oldest_key() {
+    for (key, indexes, is_right) in [
+        ("l/2", [1, 4], true),
+        ("l/2", [1, 3], false),
+        ("l/2", [7, 7], false),
+        ("l/1", [1, 4], false),
+    ] {
+        let response = LockResponse { header: header(indexes[1] as i64 + 1), key: key.into() };
+        let lock = call("Lock", &second_waiter(""), indexes, Ok(response));
+        assert_eq!(two_waiters().accepts(lock), is_right, "{key} {indexes:?}");
+    }
+}
+
+#[test]
+fn a_candidate_leads_with_its_value_after_its_predecessors() {
+    for (value, rev, last, problem) in [
+        ("", 3, 4, None),
+        ("", 3, 3, Some("Campaign succeeds before its turn")),
+        ("", 2, 4, Some("Campaign returns a wrong key")),
+        ("new", 3, 4, Some("Campaign does not store its value")),
+    ] {
+        let leader = Some(LeaderKey { name: "l".into(), key: "l/2".into(), rev, lease: 2 });
+        let response = CampaignResponse { header: header(3), leader };
+        let campaign = call("Campaign", &second_waiter(value), [1, last], Ok(response));
+        assert_eq!(two_waiters().judge(vec![campaign], Vec::new()).as_deref(), problem);
+    }
+}
+
+#[test]
+fn a_waiting_call_ends_with_its_turn_or_deletes_its_key() {
+    let options = Options { healthy: 0..9 * SECOND, latency_max: SECOND / 2, ..Options::default() };
+    for (indexes, problem) in [
+        ([0, 2], Some("Lock leaves its key behind")),
+        ([0, 3], None),
+        ([0, 4], None),
+        ([0, 5], Some("Lock waits although its turn has come")),
+    ] {
+        let lock = call("Lock", &second_waiter(""), indexes, Ok(()));
+        let recorded =
+            Recorded { calls: vec![Call { answer: None, ..lock }], ..Recorded::default() };
+        assert_eq!(two_waiters().judge_with(recorded, &options).as_deref(), problem, "{indexes:?}");
+    }
+}
+
+#[test]
+fn the_leader_of_an_election_is_its_oldest_key() {
+    let request = LeaderRequest { name: "l".into() };
+    for (index, is_right) in [(3, false), (4, true)] {
+        let (key, value) = ("l/2".into(), Bytes::new());
+        let kv = KeyValue { key, value, create_revision: 3, mod_revision: 3, version: 1, lease: 0 };
+        let response = LeaderResponse { header: header(index as i64 + 1), kv: Some(kv) };
+        let leader = call("Leader", &request, [index; 2], Ok(response));
+        assert_eq!(two_waiters().accepts(leader), is_right, "{index}");
+    }
+    for (index, is_right) in [(6, false), (7, true)] {
+        let none = call("Leader", &request, [index; 2], Err::<(), _>(Error::ElectionNoLeader));
+        assert_eq!(two_waiters().accepts(none), is_right, "{index}");
+    }
+}
+
+#[test]
+fn the_status_and_the_health_pages_show_an_alarm() {
+    let mut cluster = Cluster::with_two_puts();
+    let (action, alarm) = (alarm_request::AlarmAction::Activate.into(), AlarmType::Nospace.into());
+    let raised = cluster.commit("Alarm", &AlarmRequest { action, alarm, member_id: 1 });
+    let options = Options { healthy: 0..9 * SECOND, latency_max: SECOND, ..Options::default() };
+    let [health, .., livez] = &health::PAGES;
+    for index in [raised - 1, raised] {
+        let (now, has_alarm) = (Position { local: index, ..at(index) }, index == raised);
+        let accepts = |recorded| cluster.judge_with(recorded, &options).is_none();
+        for passes in [false, true] {
+            for (page, is_right) in [(health, passes != has_alarm), (livez, passes)] {
+                let probes = vec![health::Probe { page, member: 1, begin: now, end: now, passes }];
+                assert_eq!(accepts(Recorded { probes, ..Recorded::default() }), is_right);
+            }
+            let errors = Vec::from_iter((!passes).then(|| "memberID:1 alarm:NOSPACE ".to_owned()));
+            let response = StatusResponse { header: header(3), errors, ..Default::default() };
+            let calls = vec![Call { begin: now, ..call("Status", &(), [index; 2], Ok(response)) }];
+            assert_eq!(accepts(Recorded { calls, ..Recorded::default() }), passes != has_alarm);
+        }
+    }
 }

@@ -49,5 +49,6 @@ pub fn lock_prefix(name: &Blob) -> Blob {
 
 /// The key that represents a client in the lock `name`: the name, a slash, and the client's lease id in hexadecimal.
 pub fn lock_key(name: &Blob, lease: LeaseId) -> Blob {
-    Blob::from([name.as_bytes(), format!("/{lease:x}").as_bytes()].concat())
+    let sign = if lease < 0 { "-" } else { "" };
+    Blob::from([name.as_bytes(), format!("/{sign}{:x}", lease.unsigned_abs()).as_bytes()].concat())
 }

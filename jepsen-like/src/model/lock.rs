@@ -4,7 +4,7 @@
 use super::read::header;
 use super::{Span, State, Unanswerable};
 use crate::history::{
-    Blob, LockRequest, LockResponse, PutRequest, Response, lock_key, lock_prefix,
+    Blob, KeyValue, LockRequest, LockResponse, PutRequest, Response, lock_key, lock_prefix,
 };
 
 impl State {
@@ -62,11 +62,11 @@ impl State {
     }
 
     pub fn lock_owner_at(&self, name: &Blob, revision: i64) -> Option<Blob> {
-        let prefix = lock_prefix(name);
-        let mut end = prefix.as_bytes().to_vec();
-        *end.last_mut()? += 1;
-        let end = Blob::from(end);
-        let waiting = self.span_at(&Span::new(&prefix, &end), revision);
-        waiting.min_by_key(|kv| kv.create_revision).map(|kv| kv.key.clone())
+        self.oldest_waiter(name, revision).map(|kv| kv.key.clone())
+    }
+
+    pub(crate) fn oldest_waiter(&self, name: &Blob, revision: i64) -> Option<&KeyValue> {
+        let (prefix, end) = (lock_prefix(name), Blob::from([name.as_bytes(), b"0"].concat()));
+        self.span_at(&Span::new(&prefix, &end), revision).min_by_key(|kv| kv.create_revision)
     }
 }

@@ -15,6 +15,8 @@ use crate::history::{
 const PATIENCE: Duration = Duration::from_secs(2);
 /// Number of locks, and number of elections. Both are small, so that clients compete.
 const LOCKS: u64 = 2;
+const LOCK_PREFIX: &str = "job";
+const ELECTION_PREFIX: &str = "ballot";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Wanted {
@@ -26,7 +28,12 @@ pub enum Wanted {
 /// Picks the name of an election. The name sorts before the keys that other clients write, so their deletions of
 /// open-ended ranges cannot remove the election's keys.
 pub(super) fn election(dice: &mut Dice) -> Blob {
-    Blob::from(format!("ballot{}", dice.below(LOCKS)).as_str())
+    Blob::from(format!("{ELECTION_PREFIX}{}", dice.below(LOCKS)).as_str())
+}
+
+/// Whether a [`Locker`] may use this name for a lock or an election.
+pub(crate) fn is_locker_name(name: &[u8]) -> bool {
+    [LOCK_PREFIX, ELECTION_PREFIX].iter().any(|it| name.starts_with(it.as_bytes()))
 }
 
 #[derive(Debug)]
@@ -96,7 +103,7 @@ impl<W: World> Locker<W> {
             return None;
         };
         let name = match self.wanted {
-            Wanted::Lock => Blob::from(format!("job{}", dice.below(LOCKS)).as_str()),
+            Wanted::Lock => Blob::from(format!("{LOCK_PREFIX}{}", dice.below(LOCKS)).as_str()),
             Wanted::Election => election(dice),
         };
         let patience = dice.millis(500..=6_000);

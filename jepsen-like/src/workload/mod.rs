@@ -45,6 +45,7 @@ pub use self::final_checks::Missed;
 pub use self::generate::everything;
 pub use self::knowledge::Knowledge;
 pub use self::lease_holder::{Holder, grant_many};
+pub(crate) use self::locker::is_locker_name;
 pub use self::locker::{Locker, Wanted};
 pub use self::login::Login;
 pub use self::maintenance::{

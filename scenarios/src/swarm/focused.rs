@@ -136,7 +136,7 @@ impl Draft {
         self.workload.users = *self.dice.pick(&[0, 1, 1, 2, 2]);
         let (cluster, workload) = (self.cluster.clone(), self.workload.clone());
         (self.cluster, self.workload) = short::add_features(&self.streams, cluster, workload, 30);
-        if self.cluster.members == 1 && !self.cluster.json && self.dice.percent(20) {
+        if !self.cluster.json && self.dice.percent(20) {
             self.cluster.proxy = Some(Proxy::Grpc);
         }
         if self.cluster.members > 1 {

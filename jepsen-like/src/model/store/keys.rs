@@ -67,7 +67,12 @@ impl Store {
         refuse([executed.err().map(error_of_state)]).map(|()| any())
     }
 
-    fn operate(&mut self, by: &Requester, op: RequestOp, flaws: Vec<Error>) -> Answer<Response> {
+    pub(super) fn operate(
+        &mut self,
+        by: &Requester,
+        op: RequestOp,
+        flaws: Vec<Error>,
+    ) -> Answer<Response> {
         let request = match op.clone() {
             RequestOp::Range(range) => Request::Range(range),
             RequestOp::Put(put) => Request::Put(put),
@@ -98,7 +103,7 @@ impl Store {
     }
 
     /// A transaction needs the permissions of both branches.
-    fn forbidden(&self, by: &Requester, op: &RequestOp) -> Option<Error> {
+    pub(super) fn forbidden(&self, by: &Requester, op: &RequestOp) -> Option<Error> {
         let needs =
             |access, key: &Blob, end: &Blob| self.tables.accounts.needs(by, access, key, end);
         let changes = |key, end, prev_kv: bool| {

@@ -1,4 +1,4 @@
-//! The model of a whole store: keys, leases, alarms, users and permissions.
+//! The model of a whole store: keys, leases, locks, elections, alarms, users and permissions.
 //!
 //! It takes requests in their wire format, and knows the right answer to each.
 
@@ -192,7 +192,12 @@ impl Store {
             "UserList" => accounts.user_list(command),
             "RoleGet" => accounts.role_get(command),
             "RoleList" => accounts.role_list(command),
-            method if locks::METHODS.contains(&method) => self.lock_or_election(command),
+            "Lock" | "Campaign" => self.wait_for_turn(command),
+            "Unlock" => self.unlock(command),
+            "Proclaim" => self.proclaim(command),
+            "Resign" => self.resign(command),
+            "Leader" => self.leader(command),
+            "Status" => self.status(command),
             method if FOR_ROOT.contains(&method) => {
                 refuse([accounts.needs_root(&command.by)]).map(|()| any())
             }
@@ -219,7 +224,7 @@ impl Store {
         is_of_accounts && !["Get", "List", "Status", "cate"].iter().any(|it| method.ends_with(it))
     }
 
-    /// Whether the model knows every reason to refuse this method. Of the others, it knows only who may call them.
+    /// Whether the model knows every reason to refuse this method. Of the others, it knows at least who may call them.
     pub(crate) fn knows_refusals(method: &str) -> bool {
         let others = ["Check", "List", "Watch"];
         ![&FOR_ROOT[..], &FOR_USERS, &locks::METHODS, &others].iter().any(|it| it.contains(&method))

@@ -9,10 +9,10 @@ use jepsen_like::workload::World;
 use reports::micros;
 use sim::cluster::{CERTIFICATE_USER, Record};
 
-use crate::plan::{Actor, ClusterPlan, Plan, RequestNumber};
+use crate::plan::{Actor, ClusterPlan, Plan, Proxy, RequestNumber};
 use crate::run::checks::findings::{DETAILS, Findings};
 use crate::run::checks::healthy_cluster::LATENCY_MAX;
-use crate::run::cluster::config::{has_small_budget, token_ttl};
+use crate::run::cluster::config::{has_small_budget, orders_reads, token_ttl};
 use crate::run::cluster::members::Members;
 use crate::run::model_log::ModelLog;
 use crate::workload::{ClientSetup, Machine, Tasks};
@@ -60,6 +60,8 @@ impl Callers {
                 && !plan.sets_quota()
                 && cluster.max_request_bytes == 0
                 && dice.percent(40),
+            may_take_locks: true,
+            may_check_health: cluster.proxy != Some(Proxy::Grpc),
             ttl_min: i64::MIN,
         };
         let caller = Caller {
@@ -128,6 +130,7 @@ impl Callers {
             state_loads: state_loads(members),
             has_true_clocks: !plan.moves_clocks(),
             needs_quorum: plan.cluster.members > 1 && !plan.resizes_cluster(),
+            orders_reads: orders_reads(&members.world, &plan.cluster),
             has_one_member: members.cluster.size() == 1,
         };
         if let Some(problem) = log.timeline(|it| calls::check(it, &self.caller.calls, &options)) {

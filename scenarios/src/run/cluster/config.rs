@@ -9,7 +9,7 @@ use sim::random::{Key, Stream};
 
 use super::extreme_settings;
 use crate::dice::Dice;
-use crate::plan::{Actor, ClusterPlan};
+use crate::plan::{Actor, ClusterPlan, Proxy};
 
 /// bcrypt's minimum cost, because password hashing slows down a run.
 const BCRYPT_COST: u32 = 4;
@@ -55,13 +55,23 @@ fn signed_tokens(dice: &mut Dice, ttl: Duration) -> AuthToken {
 /// The lifetime of simple tokens, if it is short. Signed tokens live twice as long.
 pub(crate) fn token_ttl(world: &World, plan: &ClusterPlan) -> Option<Duration> {
     // An expired token would hide that a member still accepts a revoked one.
-    let is_short = world.streams().draw(Stream::Fault, Key::of("short tokens")).below(2) == 0;
+    let is_short = is_drawn(world, "short tokens");
     (is_short && plan.has(Actor::Callers) && plan.speeds.is_default()).then_some(SHORT_TOKEN_TTL)
 }
 
 pub(crate) fn has_small_budget(world: &World, plan: &ClusterPlan) -> bool {
-    let is_drawn = world.streams().draw(Stream::Fault, Key::of("memory budget")).below(2) == 0;
-    is_drawn && (plan.sizes.cache_bytes.is_some() || plan.has(Actor::Callers))
+    is_drawn(world, "memory budget")
+        && (plan.sizes.cache_bytes.is_some() || plan.has(Actor::Callers))
+}
+
+/// Whether the proxy gets `--experimental-serializable-ordering`, which turns its cache off.
+pub(crate) fn orders_reads(world: &World, plan: &ClusterPlan) -> bool {
+    plan.proxy == Some(Proxy::Grpc) && plan.members > 1 && is_drawn(world, "ordered reads")
+}
+
+/// True for half of the seeds.
+fn is_drawn(world: &World, name: &str) -> bool {
+    world.streams().draw(Stream::Fault, Key::of(name)).below(2) == 0
 }
 
 pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {

@@ -7,8 +7,12 @@ use detcd_proxy::{Environment, Proxy};
 use sim::cluster::{CLIENT_PORT, proxy_tls_flags};
 use sim::{Host, SimRuntime};
 
+use super::config::orders_reads;
 use super::members::Members;
-use crate::plan;
+use crate::plan::{self, ClusterPlan};
+
+const NAME: &str = "proxy";
+const ORDERING: &str = "--experimental-serializable-ordering";
 
 pub(crate) struct RunningProxy {
     pub(crate) host: Host,
@@ -21,18 +25,16 @@ impl RunningProxy {
     }
 }
 
-/// Starts a proxy with further `flags`. The faults of the links to clients also affect its machine.
+/// The faults of the links to clients also affect the proxy's machine.
 pub(crate) async fn start(
     members: &Members,
     kind: plan::Proxy,
-    uses_tls: bool,
-    name: &str,
-    flags: &str,
+    plan: &ClusterPlan,
 ) -> RunningProxy {
-    let host = members.links.add_proxy(name).host().clone();
+    let host = members.links.add_proxy(NAME).host().clone();
     let address = |host: Host| format!("{}:{CLIENT_PORT}", host.ip());
     // The gateway passes TLS through.
-    let (scheme, tls) = match uses_tls && kind == plan::Proxy::Grpc {
+    let (scheme, tls) = match plan.tls && kind == plan::Proxy::Grpc {
         true => ("https://", proxy_tls_flags()),
         false => ("", String::new()),
     };
@@ -42,9 +44,11 @@ pub(crate) async fn start(
         plan::Proxy::Gateway => "gateway start --retry-delay=2s",
         // The workload's clients ping every two seconds.
         plan::Proxy::Grpc => {
-            "grpc-proxy start --grpc-keepalive-min-time=1s --dial-keepalive-time=10s --dial-keepalive-timeout=2s"
+            "grpc-proxy start --grpc-keepalive-min-time=1s --dial-keepalive-time=10s --dial-keepalive-timeout=2s \
+             --endpoints-auto-sync-interval=3s"
         }
     };
+    let flags = if orders_reads(&members.world, plan) { ORDERING } else { "" };
     let (listen, endpoints) = (address(host.clone()), endpoints.join(","));
     let line = format!("{command} --listen-addr={listen} --endpoints={endpoints} {tls} {flags}");
     let command = Command::parse(line.split_whitespace().map(Into::into));
@@ -52,7 +56,7 @@ pub(crate) async fn start(
     let environment = Environment {
         network: Arc::new(host.network()),
         disk: Arc::new(host.disk().mount()),
-        host_name: name.to_owned(),
+        host_name: NAME.to_owned(),
     };
     let started = host.spawn(Proxy::start_in(environment, command)).await;
     RunningProxy { host, proxy: started.expect("the machine runs").expect("the port is free") }

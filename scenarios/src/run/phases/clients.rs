@@ -6,7 +6,7 @@ use sim::Host;
 use sim::cluster::{ClientHost, PROXY};
 
 use super::Run;
-use crate::plan::{ClusterPlan, Proxy};
+use crate::plan::ClusterPlan;
 use crate::run::checks::audit_logs;
 use crate::run::checks::backups::Backups;
 use crate::run::cluster::proxy::{self, RunningProxy};
@@ -30,9 +30,7 @@ impl Run {
     }
 
     pub(super) async fn start_proxy(&self) -> Option<RunningProxy> {
-        let kind = self.plan.cluster.proxy?;
-        let flags = if kind == Proxy::Grpc { "--endpoints-auto-sync-interval=3s" } else { "" };
-        Some(proxy::start(&self.members, kind, self.plan.cluster.tls, "proxy", flags).await)
+        Some(proxy::start(&self.members, self.plan.cluster.proxy?, &self.plan.cluster).await)
     }
 
     /// With `backups`, starts the backup job. With `audit`, starts a task that makes writes to the audit logs fail.
