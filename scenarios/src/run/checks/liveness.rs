@@ -10,6 +10,7 @@ use jepsen_like::calls::{LASTING_TTL, Log};
 use jepsen_like::history::{LeaseRequest, LeaseResponse, Request, Response};
 use jepsen_like::workload::everything;
 use openraft_rt::AsyncRuntime;
+use sim::cluster::Status;
 use sim::{SimRuntime, World};
 
 use super::findings::{Findings, seconds};
@@ -59,57 +60,67 @@ pub(crate) struct Liveness {
 
 impl Liveness {
     /// Executes all checks and stops at the first failure.
-    pub(crate) async fn run(&mut self, plan: &Plan, progress: &Progress, hurry: &StopSign) {
+    pub(crate) async fn run(
+        &mut self,
+        plan: &Plan,
+        progress: &Progress,
+        hurry: &StopSign,
+    ) -> Option<()> {
         let deadline = self.ask();
         self.healed = self.members.serving();
         let everybody: Vec<usize> = self.members.all().collect();
-        let Some(()) = self.leader(&everybody, deadline).await else { return };
-        let Some(()) = self.membership(self.step_deadline()).await else { return };
+        self.leader(&everybody, deadline).await?;
+        self.membership(self.step_deadline()).await?;
         if plan.cluster.self_repair {
-            let Some(()) = self.rejoins(self.step_deadline()).await else { return };
+            self.rejoins(self.step_deadline()).await?;
         }
         self.healed = self.members.serving();
-        for member in self.members.serving() {
-            let Some(()) = self.serves(member, self.step_deadline()).await else { return };
+        // With tiny limits, a slow disk may store fewer entries per second than the checkpoints of leases add. Its
+        // member can then catch up only after the leases have ended.
+        let is_slow = !plan.cluster.speeds.syncs(plan.cluster.sizes.extra_syncs()).is_zero();
+        let leader = self.members.leader().filter(|it| self.healed.contains(it));
+        if let Some(leader) = leader.filter(|_| is_slow && plan.has_callers()) {
+            self.serves(leader, self.step_deadline()).await?;
+            self.leases_end(plan, self.step_deadline()).await?;
         }
-        let Some(()) = self.blocks_are_repaired(plan).await else { return };
+        for member in self.members.serving() {
+            self.serves(member, self.step_deadline()).await?;
+        }
+        self.blocks_are_repaired(plan).await?;
         if let Some(callers) = self.callers.take() {
             callers.sweep().await;
         }
         if plan.has_leases() {
-            let Some(()) = self.leases_end(plan, self.step_deadline()).await else { return };
+            self.leases_end(plan, self.step_deadline()).await?;
         }
         let serving = || self.members.serving();
-        let Some(()) = self.converge(serving, self.step_deadline()).await else { return };
+        self.converge(serving, self.step_deadline()).await?;
         hurry.raise();
         let deadline =
             self.step_deadline() + plan.cluster.speeds.slack() * self.awaited_writes(progress);
         self.watches(progress, deadline, plan.cluster.speeds.bandwidth.is_some()).await;
-        let Some(()) = self.final_reads().await else { return };
-        let Some(()) = self.automatic_compaction(plan).await else { return };
-        let Some(()) = self.physical_compaction(plan).await else { return };
+        self.final_reads().await?;
+        self.automatic_compaction(plan).await?;
+        self.physical_compaction(plan).await?;
         // Members with damaged disks need not serve, but they must replicate the log while they run.
         let members = self.members.clone();
         let running = || Vec::from_iter(members.all().filter(|member| members.is_up(*member)));
-        if self.converge(running, self.step_deadline()).await.is_some() {
-            self.bounded(plan).await;
-            self.blocking_calls();
-            self.settled_disk(plan).await;
-            if !plan.cluster.quick_end {
-                self.calm(plan).await;
-                // Those writes wait only for serving members, so a damaged and slow one may now be far behind.
-                let applied =
-                    running().into_iter().map(|member| self.members.status(member).applied);
-                let backlog = applied.clone().max().unwrap_or(0) - applied.min().unwrap_or(0);
-                let extra = plan.cluster.speeds.slack() * u32::try_from(backlog).unwrap_or(0);
-                let Some(()) = self.converge(running, self.step_deadline() + extra).await else {
-                    return;
-                };
-            }
-            if plan.cluster.overwrites > 0 {
-                self.stay_level(&plan.cluster).await;
-            }
+        self.converge(running, self.step_deadline()).await?;
+        self.bounded(plan).await;
+        self.blocking_calls();
+        self.settled_disk(plan).await;
+        if !plan.cluster.quick_end {
+            self.calm(plan).await;
+            // Those writes wait only for serving members, so a damaged and slow one may now be far behind.
+            let applied = running().into_iter().map(|member| self.members.status(member).applied);
+            let backlog = applied.clone().max().unwrap_or(0) - applied.min().unwrap_or(0);
+            let extra = plan.cluster.speeds.slack() * u32::try_from(backlog).unwrap_or(0);
+            self.converge(running, self.step_deadline() + extra).await?;
         }
+        if plan.cluster.overwrites > 0 {
+            self.stay_level(&plan.cluster).await;
+        }
+        Some(())
     }
 
     /// Starts the time limit for the recovery, and returns its deadline.
@@ -226,25 +237,17 @@ impl Liveness {
         deadline: Duration,
     ) -> Option<()> {
         loop {
-            let members = members();
-            let states: Vec<(u64, u64)> = members
-                .iter()
-                .copied()
-                .map(|member| self.members.status(member))
-                .map(|status| (status.applied, status.digest))
-                .collect();
-            if states.windows(2).all(|pair| pair[0] == pair[1]) {
+            let state = |member| (member, self.members.status(member));
+            let states = Vec::from_iter(members().into_iter().map(state));
+            let position = |(_, status): &(usize, Status)| (status.applied, status.digest);
+            if states.windows(2).all(|pair| position(&pair[0]) == position(&pair[1])) {
                 return Some(());
             }
             if self.world.true_time() >= deadline {
-                let words: Vec<String> = states
-                    .iter()
-                    .zip(&members)
-                    .map(|((applied, digest), member)| {
-                        format!("member {member} is at index {applied} with state {digest:016x}")
-                    })
-                    .collect();
-                return self.missed("liveness: convergence", words.join(", "));
+                let words = states.iter().map(|(member, Status { applied, digest, .. })| {
+                    format!("member {member} is at index {applied} with state {digest:016x}")
+                });
+                return self.missed("liveness: convergence", Vec::from_iter(words).join(", "));
             }
             SimRuntime::sleep(POLL).await;
         }
