@@ -2,7 +2,7 @@
 //! with its request.
 
 use detcd_api::etcdserverpb::{self as rpc, request_op};
-use detcd_api::peer::{self, command::Command};
+use detcd_api::peer::{self, command::Command, requester::Requester};
 use jepsen_like::history::{
     Blob, LeaseChange, LeaseId, LockRequest, Operation, Outcome, Request, lock_key,
 };
@@ -28,9 +28,7 @@ pub(crate) fn commands(operation: &Operation<'_>) -> Vec<Vec<u8>> {
 /// Converts an applied command to the forms that [`commands`] may return for it, the exact form first. Empty unless it
 /// is a put, a deletion or a transaction.
 pub(crate) fn proposed(bytes: &[u8]) -> Vec<Vec<u8>> {
-    let Some(command) = peer::Command::decode(bytes).ok().and_then(|it| it.command) else {
-        return Vec::new();
-    };
+    let Some((command, _)) = decode(bytes) else { return Vec::new() };
     match command {
         Command::Txn(txn) => {
             let bare = guarded_write(&txn).cloned().map(bare_txn);
@@ -74,8 +72,8 @@ fn forget_what_to_return(txn: &mut rpc::TxnRequest) {
     }
 }
 
-/// The first operation of `txn`, if it writes a key under the only condition that this key has a certain creation
-/// revision. All transactions of locks and elections have this form, and their clients may not know that revision.
+/// The first operation of `txn`, if it writes a key after one comparison of that key's creation revision. All
+/// transactions of locks and elections have this form, and their clients may not know the compared revision.
 fn guarded_write(txn: &rpc::TxnRequest) -> Option<&rpc::RequestOp> {
     let ([compare], Some(op)) = (&txn.compare[..], txn.success.first()) else { return None };
     let key = match op.request.as_ref()? {
@@ -104,50 +102,43 @@ fn lock_commands(request: &LockRequest, is_successful: bool) -> Vec<Command> {
     }
 }
 
+/// Also returns whether a member has proposed the command by itself.
+fn decode(entry: &[u8]) -> Option<(Command, bool)> {
+    let peer::Command { command, requester } = peer::Command::decode(entry).ok()?;
+    Some((command?, matches!(requester.and_then(|it| it.requester), Some(Requester::Member(_)))))
+}
+
 /// If an applied command grants, revokes or expires a lease, returns the lease ID and the kind of change.
 pub(crate) fn lease_change(command: &[u8]) -> Option<(LeaseId, LeaseChange)> {
-    use peer::requester::Requester;
-    let command = peer::Command::decode(command).ok()?;
-    let by = command.requester.and_then(|by| by.requester);
-    match command.command? {
-        Command::LeaseGrant(grant) => Some((grant.id, LeaseChange::Granted)),
-        Command::LeaseRevoke(lease) => {
-            let expired = matches!(by, Some(Requester::Member(_)));
-            let change = if expired { LeaseChange::Expired } else { LeaseChange::Revoked };
-            Some((lease, change))
-        }
+    match decode(command)? {
+        (Command::LeaseGrant(grant), _) => Some((grant.id, LeaseChange::Granted)),
+        (Command::LeaseRevoke(lease), true) => Some((lease, LeaseChange::Expired)),
+        (Command::LeaseRevoke(lease), false) => Some((lease, LeaseChange::Revoked)),
         _ => None,
     }
 }
 
 /// If the command raises or clears an alarm, returns the alarm's type and member, and whether the alarm is raised.
 pub(crate) fn alarm_change(command: &[u8]) -> Option<((rpc::AlarmType, u64), bool)> {
-    let Command::Alarm(alarm) = peer::Command::decode(command).ok()?.command? else { return None };
+    let Command::Alarm(alarm) = decode(command)?.0 else { return None };
     let is_raised = alarm.action() == rpc::alarm_request::AlarmAction::Activate;
     Some(((alarm.alarm(), alarm.member_id), is_raised))
 }
 
 /// If the command publishes a member's name, returns the member's id.
 pub(crate) fn published_member(command: &[u8]) -> Option<u64> {
-    match peer::Command::decode(command).ok()?.command? {
+    match decode(command)?.0 {
         Command::MemberAttributes(member) if !member.name.is_empty() => Some(member.id),
         _ => None,
     }
 }
 
 pub(crate) fn is_compaction(command: &[u8]) -> bool {
-    peer::Command::decode(command)
-        .is_ok_and(|it| matches!(it.command, Some(Command::Compaction(_))))
+    matches!(decode(command), Some((Command::Compaction(_), _)))
 }
 
 /// If the command is an automatic compaction by the leader, returns its revision.
 pub(crate) fn automatic_compaction(command: &[u8]) -> Option<i64> {
-    let command = peer::Command::decode(command).ok()?;
-    let by = command.requester.and_then(|by| by.requester);
-    match (command.command?, by) {
-        (Command::Compaction(compaction), Some(peer::requester::Requester::Member(_))) => {
-            Some(compaction.revision)
-        }
-        _ => None,
-    }
+    let (Command::Compaction(compaction), true) = decode(command)? else { return None };
+    Some(compaction.revision)
 }
