@@ -138,6 +138,14 @@ impl Default for ClusterPlan {
 }
 
 impl ClusterPlan {
+    /// Whether a member may store entries more slowly than the checkpoints of leases add them. The leader adds up to two
+    /// per second, and with a tiny queue each takes three syncs.
+    pub(crate) fn lags_behind_checkpoints(&self) -> bool {
+        let are_frequent = self.sizes.checkpoint_interval.is_some() || self.has(Actor::Settings);
+        let is_slow = self.speeds.syncs(1) >= Duration::from_millis(100);
+        are_frequent && is_slow && self.sizes.pending_bytes.is_some()
+    }
+
     /// Whether no setting slows requests down or cuts them short.
     pub(crate) fn is_fast(&self) -> bool {
         self.speeds.is_default()

@@ -75,12 +75,12 @@ impl Liveness {
             self.rejoins(self.step_deadline()).await?;
         }
         self.healed = self.members.serving();
-        // With tiny limits, a slow disk may store fewer entries per second than the checkpoints of leases add. Its
-        // member can then catch up only after the leases have ended.
-        let is_slow = !plan.cluster.speeds.syncs(plan.cluster.sizes.extra_syncs()).is_zero();
-        let leader = self.members.leader().filter(|it| self.healed.contains(it));
-        if let Some(leader) = leader.filter(|_| is_slow && plan.has_callers()) {
-            self.serves(leader, self.step_deadline()).await?;
+        // A member that lags catches up only after the callers' leases have ended. The sweep then finds no lease.
+        if plan.has_callers() && plan.cluster.lags_behind_checkpoints() {
+            self.leader(&everybody, self.step_deadline()).await?;
+            if let Some(leader) = self.members.leader().filter(|it| self.healed.contains(it)) {
+                self.serves(leader, self.step_deadline()).await?;
+            }
             self.leases_end(plan, self.step_deadline()).await?;
         }
         for member in self.members.serving() {
