@@ -289,7 +289,8 @@ impl<W: World, L: Log> Caller<W, L> {
         has_succeeded
     }
 
-    /// Ends the operations of [`record::lock_writes`]. A success does not show which revision a write has created.
+    /// Ends the operations of [`record::lock_writes`]. A success does not show whether its write has created a
+    /// revision, so that outcome stays unknown.
     fn record_lock_end(
         &self,
         write: OpId,

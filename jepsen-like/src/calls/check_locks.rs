@@ -89,7 +89,7 @@ impl Waiter<'_> {
         let (begin, end) = (call.begin.time, call.end.time);
         let later = Position { time: end.saturating_add(delay), ..call.end };
         let moments = timeline.during(begin..later.time);
-        // A later step fails if the token has expired, or if the accounts change while it runs.
+        // The member deletes the key with the caller's token. That fails after its expiry or a change of the accounts.
         let may_expire =
             call.credential.token().is_some_and(|it| it.is_signed() || options.token_ttl.is_some());
         let keeps_login = moments.iter().all(|it| !it.tables.accounts.is_enabled)
@@ -104,6 +104,7 @@ impl Waiter<'_> {
         let created = |at| self.at(at).map(|it| it.create_revision);
         let mut since = revisions(moments).skip_while(|at| created(*at).is_none()).peekable();
         let first = since.peek().and_then(|at| created(*at));
+        // A call whose turn came may have succeeded unseen, and then keeps its key.
         let is_left = first.is_some() && since.all(|at| created(at) == first && !self.has_turn(at));
         require(!is_left, "leaves its key behind")
     }

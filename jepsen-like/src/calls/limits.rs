@@ -46,7 +46,7 @@ impl Limits {
                 ttl.into_iter().for_each(|ttl| *ttl = self.ttl_min.max(*ttl));
             }
             (_, "Lock" | "Campaign") => {
-                // A locker's history assumes that its own call creates its key.
+                // A locker's history assumes that its own call creates its key. An absent lease makes the call fail.
                 let name = request.get_field_by_name("name").and_then(|it| it.as_bytes().cloned());
                 let may_wait = self.may_take_locks && !name.is_some_and(|it| is_locker_name(&it));
                 if !may_wait {

@@ -53,9 +53,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "retention" => "Automatic compaction keeps the history of its period.",
         "recovered commit" => "A restarted member knows the commit index that its log has stored.",
         "settled disk" => "An idle member's commits, purges and compactions reach its disk.",
-        "unrequested write" => {
-            "Each write that creates a revision belongs to a request of its own."
-        }
+        "unrequested write" => "Each put, deletion or transaction has a request of its own.",
         "undetected damage" => "A member detects damaged data before it uses that data.",
         _ => return rule_of_liveness(checker).or_else(|| rule_under_accidents(checker)),
     })

@@ -39,7 +39,7 @@ impl EqualRequests {
             (Outcome::Ok(_), Request::Lock(LockRequest::Lock { .. })) | (Outcome::Info(_), _) => {
                 self.unknown.push(called);
             }
-            // An unlock also succeeds if another request has deleted the key.
+            // An unlock also succeeds if the key is gone, so a deletion with the same revision takes precedence.
             (Outcome::Ok(response), Request::Lock(_)) => {
                 self.answered.entry(response.header().revision).or_insert(called);
             }
