@@ -1,7 +1,7 @@
 //! Audit logs: each change that passes the filter is logged at least once, or a gap line covers its revision
 //! (`docs/operate/audit-log.md`).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde::Deserialize;
@@ -98,7 +98,7 @@ impl Truth<'_> {
     fn compare(&self, log: &AuditLog) -> Result<(), Problem> {
         let AuditLog { revision: through, ref excluded, has_crashed, ref text, .. } = *log;
         let is_excluded = |key: &[u8]| excluded.iter().any(|it| key.starts_with(it.as_bytes()));
-        let (mut logged, mut gaps) = (BTreeSet::new(), Vec::new());
+        let (mut logged, mut gaps) = (BTreeMap::new(), Vec::new());
         for line in text.lines() {
             let is_expected = match serde_json::from_str(line) {
                 Ok(Line::Change(change)) => {
@@ -106,7 +106,10 @@ impl Truth<'_> {
                         return Err(("TRUE", format!("has the wrong line {line}")));
                     }
                     let is_put = change.event == KvEventKind::Put;
-                    logged.insert((change.revision, change.key.bytes(), is_put)) || has_crashed
+                    let event = (change.revision, change.key.bytes(), is_put);
+                    let due = self.count(&event).max(1);
+                    *logged.entry(event).and_modify(|it| *it += 1).or_insert(1) <= due
+                        || has_crashed
                 }
                 Ok(Line::Gap { first, last, reason }) => {
                     gaps.push(first..=last);
@@ -127,14 +130,21 @@ impl Truth<'_> {
             let revision = kv.mod_revision;
             let is_due = revision <= through && !is_excluded(kv.key.as_bytes());
             let is_in_gap = gaps.iter().any(|gap| gap.contains(&revision));
-            if is_due
-                && !is_in_gap
-                && !logged.contains(&(revision, kv.key.as_bytes().to_vec(), is_put))
+            let event = (revision, kv.key.as_bytes().to_vec(), is_put);
+            if is_due && !is_in_gap && logged.get(&event).is_none_or(|it| *it < self.count(&event))
             {
                 return Err(("COMPLETE", format!("lacks {} at revision {revision}", kv.key)));
             }
         }
         Ok(())
+    }
+
+    /// A transaction may delete a key, put it and delete it again, so a revision can have equal changes.
+    fn count(&self, (revision, key, is_put): &(i64, Vec<u8>, bool)) -> usize {
+        let changes = self.committed.state.changes_at(*revision).iter();
+        changes
+            .filter(|it| it.kv.key.as_bytes() == key && (it.kind == KvEventKind::Put) == *is_put)
+            .count()
     }
 
     fn has(&self, line: &Change) -> bool {

@@ -1,15 +1,20 @@
 //! Tests the checker of audit logs.
 
-use jepsen_like::history::{AuditLog, Event, MaintenanceLine, MaintenanceRecord};
+use jepsen_like::history::{
+    AuditLog, DeleteRangeRequest, Event, MaintenanceLine, MaintenanceRecord, PutRequest, Request,
+    RequestOp, TxnRequest,
+};
 
-use crate::checkers::support::builder::{HistoryBuilder, done, put};
+use crate::checkers::support::builder::{HistoryBuilder, done, found, get, put};
 
 const FIRST: &str = r#"{"revision":2,"user":null,"request":"put","event":"put","key":"k"}"#;
 const SECOND: &str = r#"{"revision":3,"user":null,"request":"put","event":"put","key":"x"}"#;
 
 fn example(log: AuditLog) -> HistoryBuilder {
-    let mut example =
-        HistoryBuilder::default().ok(put("k", "1"), done(2)).ok(put("x", "2"), done(3));
+    with_log(HistoryBuilder::default().ok(put("k", "1"), done(2)).ok(put("x", "2"), done(3)), log)
+}
+
+fn with_log(mut example: HistoryBuilder, log: AuditLog) -> HistoryBuilder {
     let (time, record) =
         (example.tick(), MaintenanceRecord::Audit(AuditLog { revision: 3, ..log }));
     example.event(Event::Upkeep(MaintenanceLine { time, called: time, member: 1, record }))
@@ -54,6 +59,28 @@ fn a_member_that_never_crashed_has_no_gap_and_no_torn_line() {
     for line in [r#"{"event":"gap","first":3,"last":3,"reason":"start"}"#, &SECOND[..20]] {
         logged(&[], &[FIRST, line]).breaks("audit", "EXACT", &[line]);
     }
+}
+
+#[test]
+fn a_transaction_that_deletes_a_key_twice_has_a_line_for_each_deletion() {
+    // As in etcd, a put may overlap a deletion that has no upper bound.
+    let delete = DeleteRangeRequest { key: "k".into(), range_end: "\0".into(), prev_kv: false };
+    let write = RequestOp::Put(PutRequest { key: "k".into(), ..PutRequest::default() });
+    let success =
+        vec![RequestOp::DeleteRange(delete.clone()), write, RequestOp::DeleteRange(delete)];
+    let txn = Request::Txn(TxnRequest { success, ..TxnRequest::default() });
+    let line = |event| {
+        format!(r#"{{"revision":3,"user":null,"request":"txn","event":"{event}","key":"k"}}"#)
+    };
+    let logged = |deletions| {
+        let lines = [vec![FIRST.to_owned(), line("put")], vec![line("delete"); deletions]].concat();
+        let history = HistoryBuilder::default().ok(put("k", "1"), done(2)).unknown(txn.clone());
+        let log = AuditLog { text: lines.join("\n"), ..AuditLog::default() };
+        with_log(history.ok(get("k"), found(3, Vec::new())), log)
+    };
+    logged(1).breaks("audit", "COMPLETE", &["revision 3"]);
+    logged(2).is_legal();
+    logged(3).breaks("audit", "EXACT", &["delete"]);
 }
 
 /// For each guarantee, a history that violates it.
