@@ -303,7 +303,7 @@ impl<W: World, L: Log> Caller<W, L> {
         };
         let without_effect = match answer {
             Some(Ok(_)) => cleanup,
-            // A call with a cleanup has several steps, and may be refused after the first.
+            // Only `Lock` and `Campaign` have a cleanup. They may be refused after they have written.
             Some(Err(status)) if cleanup.is_none() && is_refused(status) => Some(write),
             Some(Err(_)) | None => None,
         };

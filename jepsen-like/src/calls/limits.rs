@@ -80,7 +80,7 @@ impl Limits {
     }
 }
 
-/// Makes a request without a lease fail. The member would otherwise grant one that the history does not know.
+/// Replaces lease 0 by an absent lease. For 0, the server would grant a lease that the history does not know.
 fn name_lease(message: &mut DynamicMessage) {
     if !message.has_field_by_name("lease") {
         message.set_field_by_name("lease", Value::I64(ABSENT_LEASE));

@@ -75,7 +75,7 @@ impl Liveness {
             self.rejoins(self.step_deadline()).await?;
         }
         self.healed = self.members.serving();
-        // A member that lags catches up only after the callers' leases have ended. The sweep then finds no lease.
+        // Checkpoints keep a slow member behind, so the leases must end first. Later checks then see no leases.
         if plan.has_callers() && plan.cluster.lags_behind_checkpoints() {
             self.leader(&everybody, self.step_deadline()).await?;
             if let Some(leader) = self.members.leader().filter(|it| self.healed.contains(it)) {

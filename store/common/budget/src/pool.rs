@@ -45,7 +45,7 @@ pub(crate) enum Kind {
     Results,
     /// Events that are not yet part of a response.
     Events,
-    /// Room for a response that is still being read. The client cannot free it by receiving.
+    /// Room for a response that the member is still loading. The client cannot free it.
     Reserved,
     /// Bytes that only wait for the client.
     Responses,
