@@ -2,8 +2,6 @@
 
 use std::process::Command;
 
-use detcd_ctl::cli::Cli;
-
 use crate::fixture::Fixture;
 use crate::member;
 use crate::relay::Relay;
@@ -189,10 +187,4 @@ async fn a_closed_pipe_changes_neither_writes_nor_exit_codes() {
         );
     }
     assert_eq!(store.run("export").await, numbered(3));
-}
-
-#[test]
-fn abbreviations_of_etcdctl_keep_their_meaning() {
-    let parsed = |line: &str| Cli::from_arguments(line.split(' ')).unwrap();
-    assert_eq!(["t", "do cancel"].map(parsed), ["txn", "downgrade cancel"].map(parsed));
 }

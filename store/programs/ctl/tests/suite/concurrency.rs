@@ -143,19 +143,6 @@ async fn elect_prints_each_new_leader() {
     }
 }
 
-#[tokio::test]
-async fn misuse_is_refused_as_etcdctl_refuses_it() {
-    for (line, text) in [
-        (&["lock"][..], "lock takes a lock name argument and an optional command to execute"),
-        (&["elect"], "elect takes one election name argument and an optional proposal argument"),
-        (&["elect", "a"], "no proposal argument but -l not set"),
-        (&["elect", "-l", "a", "b"], "proposal given but -l is set"),
-    ] {
-        let refused = member::ctl("127.0.0.1:1", line, &mut |_| ()).await.unwrap_err();
-        assert_eq!((refused.text.as_deref(), refused.code), (Some(text), 128));
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn waiting_and_listening_continue_after_a_lost_connection() {
     for line in [&["lock", "job", "--ttl=60"], &["elect", "job", "me"]] {

@@ -4,13 +4,13 @@
 
 use std::path::Path;
 
-use detcd_ctl::offline;
 use detcd_machine::{Alarm, AlarmKind};
 use detcd_node::config::Config;
 use tempfile::TempDir;
 
 use crate::fixture::until;
 use crate::member::{self, Port};
+use crate::offline;
 
 const FILE: &[u8] = include_bytes!("../../../../common/bolt/tests/etcd-3.6.14.db");
 /// A value that occurs once in the snapshot, and its corrupted replacement of the same length.
@@ -23,78 +23,57 @@ fn replaced(file: &[u8]) -> Vec<u8> {
 }
 
 async fn restore(file: &Path, data_dir: &Path, config: &Config) {
-    let url = &config.initial_advertise_peer_urls[0];
     let flags = [
-        "--data-dir",
-        data_dir.to_str().unwrap(),
-        "--name",
-        &config.name,
-        "--initial-cluster",
-        &config.initial_cluster,
-        "--initial-advertise-peer-urls",
-        url,
+        &*format!("--name={}", config.name),
+        &format!("--initial-cluster={}", config.initial_cluster),
+        &format!("--initial-advertise-peer-urls={}", config.initial_advertise_peer_urls[0]),
         "--skip-hash-check",
     ];
-    let arguments = ["snapshot", "restore", file.to_str().unwrap()].into_iter().chain(flags);
-    let cli = offline::cli::Cli::from_arguments(arguments.map(str::to_owned)).unwrap();
-    offline::run(&cli).await.unwrap();
-}
-
-/// Three members of one cluster. The data of the last one differs.
-struct Members {
-    nodes: Vec<detcd_embed::Member>,
-    configs: Vec<Config>,
-    folder: TempDir,
-}
-
-impl Members {
-    async fn start() -> Self {
-        let folder = TempDir::new().unwrap();
-        let root = folder.path();
-        let files = [root.join("right.db"), root.join("wrong.db")];
-        std::fs::write(&files[0], FILE).unwrap();
-        std::fs::write(&files[1], replaced(FILE)).unwrap();
-        let names = ["a", "b", "c"];
-        let ports = names.map(|_| Port::any());
-        let urls = ports.each_ref().map(Port::url);
-        let mut configs = Vec::new();
-        for (name, url) in names.into_iter().zip(&urls) {
-            let config = Config {
-                name: name.to_owned(),
-                initial_cluster: format!("a={},b={},c={}", urls[0], urls[1], urls[2]),
-                initial_advertise_peer_urls: vec![url.clone()],
-                listen_peer_urls: vec![url.clone()],
-                listen_client_urls: vec!["http://127.0.0.1:0".to_owned()],
-                self_repair: false,
-                ..Config::default()
-            };
-            restore(&files[usize::from(name == "c")], &root.join(name), &config).await;
-            configs.push(config);
-        }
-        let starting =
-            async |at: usize| member::start_with(&root.join(names[at]), configs[at].clone()).await;
-        let (a, b, c) = tokio::join!(starting(0), starting(1), starting(2));
-        let nodes = vec![a.unwrap(), b.unwrap(), c.unwrap()];
-        Self { nodes, configs, folder }
-    }
+    offline::restore(file.to_str().unwrap(), data_dir, &flags).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_corrupt_member_gets_an_alarm_and_fails_the_initial_check() {
-    let mut members = Members::start().await;
-    let alarm = Alarm { kind: AlarmKind::Corrupt, member: members.nodes[2].replica().member_id() };
+    let folder = TempDir::new().unwrap();
+    let root = folder.path();
+    let files = [root.join("right.db"), root.join("wrong.db")];
+    std::fs::write(&files[0], FILE).unwrap();
+    std::fs::write(&files[1], replaced(FILE)).unwrap();
+    let names = ["a", "b", "c"];
+    let ports = names.map(|_| Port::any());
+    let urls = ports.each_ref().map(Port::url);
+    let mut configs = Vec::new();
+    for (name, url) in names.into_iter().zip(&urls) {
+        let config = Config {
+            name: name.to_owned(),
+            initial_cluster: format!("a={},b={},c={}", urls[0], urls[1], urls[2]),
+            initial_advertise_peer_urls: vec![url.clone()],
+            listen_peer_urls: vec![url.clone()],
+            listen_client_urls: vec!["http://127.0.0.1:0".to_owned()],
+            self_repair: false,
+            ..Config::default()
+        };
+        restore(&files[usize::from(name == "c")], &root.join(name), &config).await;
+        configs.push(config);
+    }
+    let starting =
+        async |at: usize| member::start_with(&root.join(names[at]), configs[at].clone()).await;
+    let (a, b, c) = tokio::join!(starting(0), starting(1), starting(2));
+    let mut nodes = vec![a.unwrap(), b.unwrap(), c.unwrap()];
+
+    let alarm = Alarm { kind: AlarmKind::Corrupt, member: nodes[2].replica().member_id() };
     // If one member is late, the other two disagree without a majority, and both get an alarm for a while.
-    let alarms = || members.nodes[0].replica().maintenance().alarms();
+    let alarms = || nodes[0].replica().maintenance().alarms();
     until("an alarm for the corrupt member alone", async || alarms() == [alarm]).await;
 
-    detcd_embed::stop(members.nodes.remove(2)).await;
+    detcd_embed::stop(nodes.remove(2)).await;
     let config = Config {
         initial_corrupt_check: true,
         listen_peer_urls: vec!["http://127.0.0.1:0".to_owned()],
-        ..members.configs.remove(2)
+        ..configs.remove(2)
     };
-    let again = members.folder.path().join("again");
-    restore(&members.folder.path().join("wrong.db"), &again, &config).await;
+    let again = root.join("again");
+    restore(&files[1], &again, &config).await;
     let refused = member::start_with(&again, config).await.err().unwrap().to_string();
     assert!(refused.contains("found data inconsistency with peers"), "{refused}");
 }

@@ -4,7 +4,6 @@
 use detcd_ctl::failure::Failure;
 
 use crate::fixture::Fixture;
-use crate::member;
 
 #[tokio::test]
 async fn formats_are_as_irregular_as_etcdctls() {
@@ -34,10 +33,7 @@ async fn formats_are_as_irregular_as_etcdctls() {
     assert_eq!(first, format!("\"Endpoint\" : \"{}\"", store.endpoint));
     assert!(took.starts_with("\"Took\" : "));
 
-    for name in ["r", "r2"] {
-        run(&["role", "add", name]).await.unwrap();
-    }
-    run(&["role", "grant-permission", "r", "read", "a", "c"]).await.unwrap();
+    store.run_all(&["role add r", "role add r2", "role grant-permission r read a c"]).await;
     let roles = run(&["role", "list", "-w", "fields"]).await.unwrap();
     assert!(roles.ends_with("\"Roles\" : \"r\" \"r2\"\n"), "{roles}");
     let role = run(&["role", "get", "r", "-w", "fields"]).await.unwrap();
@@ -79,38 +75,6 @@ async fn newer_commands_have_the_formats_of_etcdctl_as_well() {
     run(&["downgrade", "enable", "3.6"]).await.unwrap();
     let cancelled = run(&["downgrade", "cancel"]).await.unwrap();
     assert_eq!(cancelled, "Downgrade cancel success, cluster version 3.7\n");
-    let refused = run(&["downgrade", "validate"]).await.unwrap_err();
-    assert_eq!((refused.text.as_deref(), refused.code), (Some("TARGET_VERSION not provided"), 128));
-}
-
-#[tokio::test]
-async fn invalid_flag_values_give_etcdctls_error_messages() {
-    for (line, text) in [
-        (
-            &["get", "foo", "--rev=zz"][..],
-            "invalid argument \"zz\" for \"--rev\" flag: strconv.ParseInt: parsing \"zz\": invalid \
-             syntax",
-        ),
-        (
-            &["get", "foo", "--dial-timeout=zz"],
-            "invalid argument \"zz\" for \"--dial-timeout\" flag: time: invalid duration \"zz\"",
-        ),
-        (
-            &["member", "add", "n", "--peer-urls=bad"],
-            "URL scheme must be http, https, unix, or unixs: bad",
-        ),
-        (
-            &["member", "add", "n", "--peer-urls=http://a"],
-            "URL address does not have the form \"host:port\": http://a",
-        ),
-        (
-            &["member", "add", "n", "--peer-urls=http://a:1/b"],
-            "URL must not contain a path: http://a:1/b",
-        ),
-    ] {
-        let refused = member::ctl("127.0.0.1:1", line, &mut |_| ()).await.unwrap_err();
-        assert_eq!((refused.text.as_deref(), refused.code), (Some(text), 1));
-    }
 }
 
 /// etcdctl 3.7.4 gives the same results.
@@ -130,6 +94,13 @@ async fn unusual_arguments_mean_what_they_mean_to_etcdctl() {
         ),
         ("role grant-permission r read ", "Role r updated\n"),
         ("role revoke-permission r ", "Permission of key  is revoked from role r\n"),
+        ("role grant-permission r read a", "Role r updated\n"),
+        ("role revoke-permission r a", "Permission of key a is revoked from role r\n"),
+        ("role grant-permission r read a --from-key", "Role r updated\n"),
+        (
+            "role revoke-permission r a --from-key",
+            "Permission of range [a, <open ended> is revoked from role r\n",
+        ),
     ] {
         assert_eq!(store.run(line).await, expected, "{line}");
     }

@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed test panics")]
 
+mod arguments;
 mod bulk;
 mod check;
 mod concurrency;
@@ -16,7 +17,6 @@ mod help;
 mod login;
 mod mirror;
 mod offline;
-mod operators;
 mod retries;
 mod tls;
 mod top;
@@ -31,6 +31,5 @@ mod name_server;
 #[expect(dead_code, unreachable_pub, reason = "shared with the tests of the member")]
 #[path = "../../../../common/tls/src/tests/pki.rs"]
 mod pki;
-mod recorded;
 #[path = "../../../proxy/tests/proxies/relay.rs"]
 mod relay;

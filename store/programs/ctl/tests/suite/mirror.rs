@@ -56,14 +56,6 @@ async fn keys_and_changes_are_copied_under_another_prefix() {
 }
 
 #[tokio::test]
-async fn contradicting_prefixes_are_refused() {
-    let line = ["make-mirror", "unused", "--dest-prefix=a", "--no-dest-prefix"];
-    let refused = member::ctl("unused", &line, &mut |_| ()).await.unwrap_err();
-    assert_eq!(refused.code, 128);
-    assert!(refused.text.unwrap().contains("cannot be set at the same time"));
-}
-
-#[tokio::test]
 async fn the_first_copy_continues_after_the_source_was_lost() {
     let store = Fixture::start().await;
     let endpoint = store.endpoint.clone();

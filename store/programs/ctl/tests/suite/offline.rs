@@ -10,12 +10,11 @@ use tempfile::TempDir;
 use crate::member::{self, start};
 
 /// A snapshot saved by etcd 3.6.14.
-const SNAPSHOT: &str =
+pub(crate) const SNAPSHOT: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../../common/bolt/tests/etcd-3.6.14.db");
 
 async fn run(arguments: &[&str]) -> Result<String, String> {
-    let cli = Cli::from_arguments(arguments.iter().map(|argument| (*argument).to_owned()));
-    match offline::run(&cli.unwrap()).await {
+    match offline::run(&Cli::from_arguments(arguments).unwrap()).await {
         Ok(text) => Ok(String::from_utf8(text).unwrap()),
         Err(failure) => Err(failure.text.unwrap_or_default()),
     }
@@ -28,10 +27,8 @@ fn paths<const N: usize>(names: [&str; N]) -> (TempDir, [PathBuf; N]) {
     (folder, paths)
 }
 
-async fn restore(file: &str, to: &Path, more: &[&str]) -> Result<String, String> {
-    let mut arguments = vec!["snapshot", "restore", file, "--data-dir", to.to_str().unwrap()];
-    arguments.extend(more);
-    run(&arguments).await
+pub(crate) async fn restore(file: &str, to: &Path, more: &[&str]) -> Result<String, String> {
+    run(&[&["snapshot", "restore", file, "--data-dir", to.to_str().unwrap()], more].concat()).await
 }
 
 /// Covers `snapshot status` (C53) and `hashkv` (C54).
@@ -48,29 +45,6 @@ async fn snapshot_status_and_hashkv_match_etcdutl() {
     // detcdctl has the same command (C36).
     let printed = member::output("unused", &["snapshot", "status", SNAPSHOT]).await.unwrap();
     assert_eq!(printed, "2dd4a426, 207, 93, 262 kB, 3.6.0\n");
-    let missing = run(&["snapshot", "status", "nope.db"]).await.unwrap_err();
-    assert_eq!(missing, "stat nope.db: no such file or directory");
-}
-
-/// The restored member has every row, user and role, and the same hash as etcd (C52, K25).
-#[tokio::test]
-async fn a_member_starts_from_a_snapshot_of_etcd() {
-    let (_folder, [to]) = paths(["to"]);
-    restore(SNAPSHOT, &to, &[]).await.unwrap();
-    let again = restore(SNAPSHOT, &to, &[]).await.unwrap_err();
-    assert_eq!(again, format!("data-dir {to:?} not empty or could not be read"));
-    let member = start(&to).await;
-    member.replica().read_barrier().await.unwrap();
-    let answer = member.replica().maintenance().hash_at(0).await.unwrap();
-    assert_eq!((answer.hash.hash, answer.hash.span.compact_revision), (95_253_320, 100));
-    member.replica().state().with_machine(|machine| {
-        assert_eq!(machine.auth().users()["u"].roles, ["r"]);
-        assert_eq!(machine.auth().roles()["r"].permissions.len(), 1);
-        assert!(!machine.auth().is_enabled());
-        let lease = machine.leases().get(0x694d_a1fb_4dd0_50cf).unwrap();
-        let keys: Vec<_> = lease.keys().collect();
-        assert_eq!((lease.ttl, keys), (86_400, vec![&"/leased/a".into(), &"/leased/b".into()]));
-    });
 }
 
 #[tokio::test]

@@ -42,11 +42,7 @@ struct Run {
     calls: Vec<Uri>,
 }
 
-async fn run(command: &str) -> Run {
-    run_with(Error::LeaderChanged, command).await
-}
-
-async fn run_with(error: Error, command: &str) -> Run {
+async fn run(error: Error, command: &str) -> Run {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = listener.local_addr().unwrap().to_string();
     let line: Vec<_> = command.split(' ').chain(["--command-timeout=1m"]).collect();
@@ -75,14 +71,14 @@ async fn reads_are_retried_when_the_leader_changes() {
         "endpoint status",
         "endpoint hashkv",
     ] {
-        assert_eq!(run(command).await.result.err(), None, "{command}");
+        assert_eq!(run(Error::LeaderChanged, command).await.result.err(), None, "{command}");
     }
 }
 
 #[tokio::test]
 async fn writes_are_sent_once() {
     for command in ["put k v", "del k", "member remove 1"] {
-        let Run { result, calls, .. } = run(command).await;
+        let Run { result, calls, .. } = run(Error::LeaderChanged, command).await;
         assert_eq!(result, Err(Failure::error("etcdserver: leader changed")), "{command}");
         assert_eq!(calls.len(), 1, "{command}");
     }
@@ -90,16 +86,16 @@ async fn writes_are_sent_once() {
 
 #[tokio::test]
 async fn the_authority_of_a_call_is_the_endpoint() {
-    let Run { endpoint, calls, .. } = run("get k").await;
+    let Run { endpoint, calls, .. } = run(Error::LeaderChanged, "get k").await;
     assert_eq!(calls[0].authority().unwrap().as_str(), endpoint);
 }
 
 #[tokio::test]
 async fn requests_are_sent_again_after_permissions_changed() {
     for command in ["put k v", "del k", "get k", "get k --stream", "lease grant 5", "role add r"] {
-        let Run { result, calls, .. } = run_with(Error::AuthOldRevision, command).await;
+        let Run { result, calls, .. } = run(Error::AuthOldRevision, command).await;
         assert_eq!((result.err(), calls.len()), (None, 2), "{command}");
     }
-    let Run { result, .. } = run_with(Error::AuthOldRevision, "put k v --auth-jwt-token=t").await;
+    let Run { result, .. } = run(Error::AuthOldRevision, "put k v --auth-jwt-token=t").await;
     assert_eq!(result, Err(Failure::error(Error::AuthOldRevision.message())));
 }

@@ -1,75 +1,15 @@
-//! Tests TLS and Unix sockets (C1). A proxy in the test process terminates TLS and forwards to a
-//! plaintext member.
-
-#![expect(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    reason = "the tools under test use real sockets and files"
-)]
+//! Tests TLS and Unix sockets (C1).
 
 use std::fmt::Debug;
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use detcd_ctl::failure::Failure;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::server::WebPkiClientVerifier;
-use rustls::{RootCertStore, ServerConfig};
 use tempfile::TempDir;
-use tokio::io::{AsyncRead, AsyncWrite, copy_bidirectional};
-use tokio::net::{TcpListener, TcpStream, UnixListener};
-use tokio_rustls::TlsAcceptor;
 
 use crate::fixture::{Fixture, write};
 use crate::pki::{Authority, Issued};
 use crate::{discovery, member, name_server};
-
-/// A server that requires client certificates.
-fn acceptor(authority: &Authority) -> TlsAcceptor {
-    let Issued { certificate: chain, key } = authority.issue("server", &["127.0.0.1"]);
-    let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_slice(authority.pem().as_bytes()).unwrap()).unwrap();
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let verifier =
-        WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider));
-    let config = ServerConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .unwrap()
-        .with_client_cert_verifier(verifier.build().unwrap())
-        .with_single_cert(
-            vec![CertificateDer::from_pem_slice(chain.as_bytes()).unwrap()],
-            PrivateKeyDer::from_pem_slice(key.as_bytes()).unwrap(),
-        );
-    let mut config = config.unwrap();
-    config.alpn_protocols = vec![b"h2".to_vec()];
-    TlsAcceptor::from(Arc::new(config))
-}
-
-async fn forward(mut client: impl AsyncRead + AsyncWrite + Unpin, to: &str) {
-    let mut server = TcpStream::connect(to).await.unwrap();
-    // Either side may close the connection.
-    let _ = copy_bidirectional(&mut client, &mut server).await;
-}
-
-/// Starts a proxy that terminates TLS and forwards to `to`. Returns the proxy's address.
-async fn proxy(acceptor: TlsAcceptor, to: String) -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    tokio::spawn(async move {
-        loop {
-            let (stream, _) = listener.accept().await.unwrap();
-            let (acceptor, to) = (acceptor.clone(), to.clone());
-            tokio::spawn(async move {
-                if let Ok(stream) = acceptor.accept(stream).await {
-                    forward(stream, &to).await;
-                }
-            });
-        }
-    });
-    address
-}
 
 async fn put(endpoint: &str, flags: &[&str]) -> Result<(), Failure> {
     let line = [&["put", "k", "v", "--command-timeout=3s"], flags].concat();
@@ -82,9 +22,17 @@ fn text<T: Debug>(refused: Result<T, Failure>) -> String {
 
 #[tokio::test]
 async fn client_and_server_verify_each_other() {
-    let store = Fixture::start().await;
     let (own, other) = (Authority::new("own"), Authority::new("other"));
-    let address = proxy(acceptor(&own), store.endpoint.clone()).await.to_string();
+    let (folder, server) = (TempDir::new().unwrap(), own.issue("server", &["127.0.0.1"]));
+    let secure = Fixture::start_with(|config| {
+        config.listen_client_urls = vec!["https://127.0.0.1:0".to_owned()];
+        config.client_tls.cert_file = write(&folder, "server.pem", &server.certificate);
+        config.client_tls.key_file = write(&folder, "server.key", &server.key);
+        config.client_tls.trusted_ca_file = write(&folder, "ca.pem", &own.pem());
+        config.client_tls.client_cert_auth = true;
+    });
+    let (secure, store) = tokio::join!(secure, Fixture::start());
+    let address = &secure.endpoint;
     let https = format!("https://{address}");
     let Issued { certificate: cert, key } = own.issue("client", &[]);
     // A hand-edited PEM file may have a byte-order mark, a comment and CRLF line endings.
@@ -92,8 +40,8 @@ async fn client_and_server_verify_each_other() {
     let (ca, cert) = (store.file("ca.pem", &ca), store.file("cert.pem", &cert));
     let key = store.file("key.pem", &key);
     let all = ["--cacert", &ca, "--cert", &cert, "--key", &key];
-    put(&https, &all).await.unwrap();
-    put(&address, &all).await.unwrap();
+    put(&https, &[&all[..], &["--command-timeout=60s"]].concat()).await.unwrap();
+    put(address, &all).await.unwrap();
     let trusting = ["--insecure-skip-tls-verify", "--cert", &cert, "--key", &key];
     put(&https, &trusting).await.unwrap();
 
@@ -137,15 +85,10 @@ async fn errors_name_the_unusable_tls_file() {
 
 #[tokio::test]
 async fn an_endpoint_may_be_a_socket_file() {
-    let store = Fixture::start().await;
-    let path = &store.folder.path().join("member.sock");
-    let listener = UnixListener::bind(path).unwrap();
-    let to = store.endpoint.clone();
-    tokio::spawn(async move {
-        let (stream, _) = listener.accept().await.unwrap();
-        forward(stream, &to).await;
-    });
-    put(&format!("unix://{}", path.display()), &[]).await.unwrap();
+    let folder = TempDir::new().unwrap();
+    let url = format!("unix://{}", folder.path().join("member.sock").display());
+    let _store = Fixture::start_with(|config| config.listen_client_urls = vec![url.clone()]).await;
+    put(&url, &[]).await.unwrap();
 }
 
 /// Creates a self-signed certificate with the CA flag set, as `openssl req -x509` does.

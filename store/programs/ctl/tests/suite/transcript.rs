@@ -1,72 +1,49 @@
-//! Tests that detcdctl prints the same text as etcdctl 3.6.14 for the same responses. `golden.rs` runs these commands
-//! too, but must ignore values that vary, such as terms and times. In `transcript.txt`, `<` marks lines of stdin.
-//!
-//! Formats: JSON (C6, C7), fields (C8) and tables (C9). Commands: `get`, `put` and `del` (C13, C14, C15), `txn` (C16),
-//! members and endpoints (C28, C29, C30).
+//! Tests that detcdctl prints the same text as etcdctl 3.6.14 for the same responses (C6 to C9). It has the output that
+//! `golden.rs` cannot compare exactly, because its values vary or a healthy member never prints it.
 
 use std::time::Duration;
 
-use detcd_api::etcdserverpb::{
-    DeleteRangeResponse, MemberListResponse, PutResponse, RangeResponse, ResponseHeader,
-    ResponseOp, TxnResponse, response_op,
-};
-use detcd_api::mvccpb::KeyValue;
-use detcd_ctl::cli::{Cli, Command};
-use detcd_ctl::failure::Failure;
+use detcd_api::etcdserverpb::*;
+use detcd_ctl::cli::Cli;
+use detcd_ctl::command::{alarm, lease, member};
 use detcd_ctl::print::{Answer, Health, Style};
 
-use crate::recorded::{self, ENDPOINT, header};
+/// The ids and the endpoint with which the transcript was recorded.
+const CLUSTER: u64 = 14_841_639_068_965_178_418;
+const MEMBER: u64 = 10_276_657_743_932_975_437;
+const LEASE: i64 = 0x694d_a1fb_4be2_ad73;
+const ENDPOINT: &str = "127.0.0.1:2379";
 
-/// Formats `answer` as the command line `arguments` would.
-fn printed(arguments: &str, answer: &Answer) -> String {
-    let style = Style::new(&cli(arguments).unwrap().global).unwrap();
+/// Formats `answer` as the command line `line` would.
+fn printed(line: &str, answer: &Answer) -> String {
+    let style = Style::new(&Cli::from_arguments(line.split(' ')).unwrap().global).unwrap();
     String::from_utf8(style.print(answer).unwrap()).unwrap()
 }
 
-fn cli(arguments: &str) -> Result<Cli, Failure> {
-    Cli::from_arguments(arguments.split(' ').map(str::to_owned))
+fn header(revision: i64) -> Option<ResponseHeader> {
+    Some(ResponseHeader { cluster_id: CLUSTER, member_id: MEMBER, revision, raft_term: 2 })
 }
 
-fn nested(revision: i64) -> Option<ResponseHeader> {
-    Some(ResponseHeader { revision, ..ResponseHeader::default() })
+fn time_to_live(keys: &[&'static str]) -> Answer {
+    let (header, with_keys) = (header(27), !keys.is_empty());
+    let keys = keys.iter().map(|key| (*key).into()).collect();
+    let left = LeaseTimeToLiveResponse { header, id: LEASE, ttl: 599, granted_ttl: 600, keys };
+    Answer::Report(lease::left(&left, with_keys))
 }
 
-fn pair(key: &'static str, value: &'static str, revision: i64) -> KeyValue {
-    KeyValue {
-        key: key.into(),
-        value: value.into(),
-        create_revision: revision,
-        mod_revision: revision,
-        version: 1,
-        lease: 0,
-    }
+fn leases() -> Answer {
+    let leases = [0x694d_a1fb_4be2_ad3c, LEASE].map(|id| LeaseStatus { id }).to_vec();
+    Answer::Report(lease::listed(&LeaseLeasesResponse { header: header(27), leases }))
 }
 
-fn put_at(revision: i64) -> Answer {
-    Answer::Put(PutResponse { header: header(revision), prev_kv: None })
-}
-
-fn range_at(revision: i64) -> Answer {
-    let kvs = vec![pair("w", "v", revision)];
-    Answer::Range(RangeResponse { header: header(revision), kvs, more: false, count: 1 })
-}
-
-fn del_at(revision: i64) -> Answer {
-    Answer::Del(DeleteRangeResponse { header: header(revision), deleted: 1, prev_kvs: vec![] })
-}
-
-fn txn() -> Answer {
-    let put = PutResponse { header: nested(25), prev_kv: None };
-    let kvs = vec![pair("t", "1", 25)];
-    let range = RangeResponse { header: nested(25), kvs, more: false, count: 1 };
-    let responses =
-        [response_op::Response::ResponsePut(put), response_op::Response::ResponseRange(range)];
-    let responses = responses.map(|response| ResponseOp { response: Some(response) }).into();
-    Answer::Txn(TxnResponse { header: header(25), succeeded: true, responses })
-}
-
-fn members() -> Answer {
-    Answer::Members(MemberListResponse { header: header(0), members: vec![recorded::own()] })
+fn added_learner() -> Answer {
+    let at = |url: &str| Member { peer_ur_ls: vec![url.to_owned()], ..Member::default() };
+    let own = Member { id: MEMBER, name: "default".to_owned(), ..at("http://localhost:2380") };
+    let learner =
+        Member { id: 0x9e02_adb3_cb79_b2c2, is_learner: true, ..at("http://localhost:9") };
+    let members = vec![own, learner.clone()];
+    let added = MemberAddResponse { header: header(0), member: Some(learner), members };
+    Answer::Report(member::added("n1", &added))
 }
 
 fn health(nanos: u64) -> Answer {
@@ -75,55 +52,48 @@ fn health(nanos: u64) -> Answer {
 }
 
 fn status() -> Answer {
-    Answer::Status(vec![(ENDPOINT.to_owned(), recorded::status())])
+    let status = StatusResponse {
+        header: header(25),
+        version: "3.6.14".to_owned(),
+        db_size: 24_576,
+        leader: MEMBER,
+        raft_index: 43,
+        raft_term: 2,
+        raft_applied_index: 43,
+        db_size_in_use: 20_480,
+        storage_version: "3.6.0".to_owned(),
+        db_size_quota: 2_147_483_648,
+        downgrade_info: Some(DowngradeInfo::default()),
+        ..StatusResponse::default()
+    };
+    Answer::Status(vec![(ENDPOINT.to_owned(), status)])
 }
 
 #[test]
 fn answers_are_printed_as_etcdctl_prints_them() {
-    let transcript = recorded::transcript(include_str!("transcript.txt"));
     let cases = [
-        ("put w v -w json", put_at(13)),
-        ("get w -w json", range_at(13)),
-        ("del w -w json", del_at(14)),
-        ("put w v -w fields", put_at(15)),
-        ("get w -w fields", range_at(15)),
-        ("del w -w fields", del_at(16)),
-        ("txn -w json", txn()),
-        ("member list -w json", members()),
+        ("lease timetolive 694da1fb4be2ad73 --keys", time_to_live(&["lk"])),
+        ("lease timetolive 694da1fb4be2ad73 -w json", time_to_live(&[])),
+        ("lease list", leases()),
+        ("member add n1 --peer-urls=http://localhost:9 --learner", added_learner()),
         ("endpoint health -w json", health(4_282_650)),
         ("endpoint health -w table", health(4_394_518)),
         ("endpoint status", status()),
-        ("endpoint status -w table", status()),
+        ("endpoint status -w fields", status()),
         ("endpoint status -w json", status()),
+        ("endpoint status -w table", status()),
     ];
-    for (arguments, answer) in cases {
-        let expected = &transcript[arguments];
-        assert_eq!(&printed(arguments, &answer), expected, "detcdctl {arguments}");
-    }
-}
-
-/// Flags may come before or after the command, and boolean flags accept `=true` and `=false` (C1).
-#[test]
-fn flags_work_in_any_position_and_booleans_accept_values() {
-    let one = cli("--endpoints=a:1,b:2 get /var/ --keys-only=true --prefix=false").unwrap();
-    let other = cli("get --keys-only /var/ --endpoints a:1,b:2").unwrap();
-    assert_eq!(one, other);
-    assert_eq!(one.global.endpoints, ["a:1", "b:2"]);
-    let Command::Put(put) = cli("put -- -dash v").unwrap().command else { panic!("not a put") };
-    assert_eq!(put.arguments, ["-dash", "v"]);
-    let before = cli("--consistency s -w json --prefix get /var/ --limit -1 -w fields").unwrap();
-    assert_eq!(before, cli("get /var/ --prefix --limit=-1 --consistency=s -w fields").unwrap());
+    let found = cases.map(|(line, answer)| format!("$ etcdctl {line}\n{}", printed(line, &answer)));
+    assert_eq!(found.join("\n"), include_str!("transcript.txt"));
 }
 
 #[test]
-fn unknown_commands_and_flags_are_reported() {
-    let unknown = cli("nonsense").unwrap_err();
-    assert_eq!(
-        unknown.text.unwrap(),
-        "unknown command \"nonsense\" for \"detcdctl\"\nRun 'detcdctl --help' for usage."
-    );
-    let former = cli("ls /").unwrap_err().text.unwrap();
-    assert_eq!(former, "unknown command \"ls\" for \"detcdctl\"; use get --prefix --keys-only");
-    let flag = cli("get --nonsense x").unwrap_err();
-    assert_eq!((flag.text.as_deref(), flag.code), (Some("unknown flag: --nonsense"), 1));
+fn alarms_are_listed_by_member() {
+    let alarms = vec![AlarmMember { member_id: MEMBER, alarm: AlarmType::Nospace.into() }];
+    let answer = Answer::Report(alarm::report(&AlarmResponse { header: header(3), alarms }));
+    assert_eq!(printed("alarm list", &answer), "memberID:10276657743932975437 alarm:NOSPACE \n");
+    let expected = "{\"header\":{\"cluster_id\":14841639068965178418,\
+                    \"member_id\":10276657743932975437,\"revision\":3,\"raft_term\":2},\
+                    \"alarms\":[{\"memberID\":10276657743932975437,\"alarm\":1}]}\n";
+    assert_eq!(printed("alarm list -w json", &answer), expected);
 }

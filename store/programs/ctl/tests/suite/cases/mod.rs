@@ -5,10 +5,8 @@
 //! long-running command once it has printed the expected lines. `{any}` matches any text. Any other `{name}` captures a
 //! hexadecimal id on first use, and stands for that id afterwards. `[any order]` accepts the lines in any order.
 
-#![expect(clippy::disallowed_methods, reason = "the tools under test are real processes")]
-
 use std::collections::BTreeMap;
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
@@ -105,17 +103,11 @@ fn until_stopped(mut child: Child, case: &Case<'_>) -> Vec<String> {
     lines
 }
 
-fn until_end(mut child: Child) -> Vec<String> {
-    let mut errors = child.stderr.take().unwrap();
-    let errors = std::thread::spawn(move || {
-        let mut text = Vec::new();
-        errors.read_to_end(&mut text).map(|_| text)
-    });
+fn until_end(child: Child) -> Vec<String> {
     let output = child.wait_with_output().unwrap();
-    let errors = errors.join().unwrap().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim_end_matches('\n').to_owned();
     let mut lines: Vec<String> = text(&output.stdout).lines().map(str::to_owned).collect();
-    let errors = text(&errors);
+    let errors = text(&output.stderr);
     let wrong = errors.lines().rfind(|line| line.starts_with("Error: "));
     lines.extend(wrong.map(|line| format!("! {line}")));
     match output.status.code() {
