@@ -55,12 +55,11 @@ impl Bucket {
     /// Uploads a large file in parts, with only one part in memory at a time. The object becomes visible in the bucket
     /// only when the upload is complete.
     pub(crate) async fn upload(&self, from: &Path, name: &str) -> io::Result<()> {
-        let (file, object) = (File::open(from)?, self.object(name));
+        let file = File::open(from)?;
         if file.metadata()?.len() <= PART_BYTES_MIN {
-            let content = std::fs::read(from)?;
-            return self.store.put(&object, content.into()).await.map(drop).map_err(explained);
+            return self.write(name, std::fs::read(from)?.into()).await;
         }
-        let mut upload = self.store.put_multipart(&object).await.map_err(explained)?;
+        let mut upload = self.store.put_multipart(&self.object(name)).await.map_err(explained)?;
         let sent = send_parts(&file, &mut *upload).await;
         if sent.is_err() {
             // Report the original error, even if the parts cannot be removed.
@@ -98,13 +97,8 @@ impl Bucket {
     }
 
     pub(crate) async fn read(&self, name: &str) -> io::Result<Bytes> {
-        self.store
-            .get(&self.object(name))
-            .await
-            .map_err(explained)?
-            .bytes()
-            .await
-            .map_err(explained)
+        let object = self.store.get(&self.object(name)).await.map_err(explained)?;
+        object.bytes().await.map_err(explained)
     }
 
     pub(crate) async fn write(&self, name: &str, content: Bytes) -> io::Result<()> {

@@ -11,47 +11,38 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use rustls::{CertificateError, ClientConfig, Error};
 
+use crate::cli::Global;
 use crate::failure::{Failure, Result};
 
-/// The files of `--cacert`, `--cert` and `--key`.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Files<'a> {
-    pub(crate) cacert: &'a Option<String>,
-    pub(crate) cert: &'a Option<String>,
-    pub(crate) key: &'a Option<String>,
-}
-
-impl Default for Files<'_> {
-    fn default() -> Self {
-        Self { cacert: &None, cert: &None, key: &None }
+/// Builds the client's TLS configuration; `None` if no flag enables TLS.
+pub(crate) fn config(global: &Global) -> Result<Option<ClientConfig>> {
+    let Global { cacert, cert, key, insecure_skip_tls_verify: trusts_all, .. } = global;
+    if cacert.is_none()
+        && cert.is_none()
+        && key.is_none()
+        && !trusts_all
+        && global.insecure_transport
+    {
+        return Ok(None);
     }
-}
-
-impl Files<'_> {
-    pub(crate) fn any(&self) -> bool {
-        [self.cacert, self.cert, self.key].iter().any(|file| file.is_some())
-    }
-}
-
-/// Builds the client's TLS configuration. `trust_all` skips verification of the server certificate.
-pub(crate) fn config(files: &Files<'_>, trust_all: bool) -> Result<ClientConfig> {
-    for (flag, file) in [("--cacert", files.cacert), ("--cert", files.cert), ("--key", files.key)] {
+    for (flag, file) in [("--cacert", cacert), ("--cert", cert), ("--key", key)] {
         if file.as_ref().is_some_and(String::is_empty) {
             return Err(Failure::arguments(format!("empty string is passed to {flag} option")));
         }
     }
-    let trust = match files.cacert {
-        _ if trust_all => Trust::Anyone,
+    let trust = match cacert {
+        _ if *trusts_all => Trust::Anyone,
         Some(file) => Trust::Only(certificates(file)?),
         None => Trust::SystemAnd(Vec::new()),
     };
-    let own = match (files.cert, files.key) {
+    let own = match (cert, key) {
         (None, None) => None,
         (Some(cert), Some(key)) => Some(key_pair(cert, key)?),
         _ => return Err(Failure::arguments("a client certificate needs both --cert and --key")),
     };
-    let cacert = files.cacert.as_deref().unwrap_or_default();
-    tls::config(trust, own).map_err(|error| Failure::arguments(format!("{cacert}: {error}")))
+    let cacert = cacert.as_deref().unwrap_or_default();
+    let config = tls::config(trust, own);
+    config.map(Some).map_err(|error| Failure::arguments(format!("{cacert}: {error}")))
 }
 
 fn key_pair(cert: &str, key: &str) -> Result<CertifiedKey> {

@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use detcd_client::tls::Trust;
 use detcd_runtime::tokio::{TcpNetwork, TokioRuntime};
 use detcd_runtime::{Connection, Network as _};
 use detcd_transport::{self as grpc, Channel, ChannelError, KeepAlive};
@@ -20,8 +21,7 @@ use crate::cli::Global;
 use crate::endpoint::{Address, Endpoint, Security};
 use crate::failure::Result;
 use crate::message_limits::Inspection;
-use crate::tls::{self, Files};
-use crate::tls_verdict;
+use crate::{tls, tls_verdict};
 
 const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);
 
@@ -50,13 +50,10 @@ impl Transport {
     pub(crate) fn new(global: &Global) -> Result<Self> {
         let domain = global.discovery_srv.trim_end_matches('.');
         let verifies_domain = !domain.is_empty() && !global.insecure_discovery;
-        let files = Files { cacert: &global.cacert, cert: &global.cert, key: &global.key };
-        let is_asked = files.any() || global.insecure_skip_tls_verify || !global.insecure_transport;
-        let tls = is_asked.then(|| tls::config(&files, global.insecure_skip_tls_verify));
         // Servers disconnect clients that ping too often. grpc-go enforces the same minimum interval.
         let interval = global.keepalive_time.max(PING_INTERVAL_MIN);
         Ok(Self {
-            tls: tls.transpose()?.map(Arc::new),
+            tls: tls::config(global)?.map(Arc::new),
             server_name: verifies_domain.then(|| domain.to_owned()),
             // Zero means no limit of its own.
             dial_timeout: if global.dial_timeout.is_zero() {
@@ -149,8 +146,8 @@ impl Transport {
             (_, Some(tls)) => Some(ClientConfig::clone(tls)),
             // The system's CA certificates verify the server.
             (Security::Tls, None) => {
-                let config = tls::config(&Files::default(), false);
-                Some(config.map_err(|failure| failure.text.unwrap_or_default())?)
+                let config = detcd_client::tls::config(Trust::SystemAnd(Vec::new()), None);
+                Some(config.map_err(|error| error.to_string())?)
             }
         };
         let tls = tls.map(|mut tls| {

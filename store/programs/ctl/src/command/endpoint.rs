@@ -11,7 +11,7 @@ use crate::cli::{Endpoint, Endpoints, Global, Hashkv};
 use crate::duration::Moment;
 use crate::failure::{Failure, Result};
 use crate::output::Say;
-use crate::print::{Answer, Header, Health, Ids, Report, Style, header, header_fields};
+use crate::print::{Answer, Header, Health, Ids, Report, Style, header, header_fields, is_default};
 use crate::session::{Session, repeated};
 use serde::Serialize;
 
@@ -161,12 +161,8 @@ struct HashBody {
     header: Option<Header>,
     hash: u32,
     compact_revision: i64,
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(skip_serializing_if = "is_default")]
     hash_revision: i64,
-}
-
-fn is_zero(number: &i64) -> bool {
-    *number == 0
 }
 
 pub fn hashes(all: &[(String, HashKvResponse)]) -> Report {

@@ -73,7 +73,7 @@ pub fn request(get: &Get) -> Result<RangeRequest> {
         revision: get.rev.max(0),
         sort_order: sort_order.into(),
         sort_target: sort_target.into(),
-        serializable: is_serializable(get)?,
+        serializable: is_serializable(&get.consistency)?,
         keys_only: get.keys_only,
         count_only: get.count_only,
         min_mod_revision: get.min_mod_rev.max(0),
@@ -114,8 +114,8 @@ fn keys(get: &Get) -> Result<KeyRange> {
     }
 }
 
-fn is_serializable(get: &Get) -> Result<bool> {
-    match get.consistency.as_str() {
+pub(super) fn is_serializable(consistency: &str) -> Result<bool> {
+    match consistency {
         "l" => Ok(false),
         "s" => Ok(true),
         other => Err(Failure::feature(format!("unknown consistency flag \"{other}\""))),

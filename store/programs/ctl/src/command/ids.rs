@@ -29,7 +29,7 @@ pub(super) fn transferee(text: &str) -> Result<u64> {
 }
 
 /// Returns the single argument. Fails with the message `refusal` unless there is exactly one.
-pub(super) fn one<'a>(arguments: &'a [String], refusal: &str) -> Result<&'a str> {
+pub(crate) fn one<'a>(arguments: &'a [String], refusal: &str) -> Result<&'a str> {
     match arguments {
         [one] => Ok(one),
         _ => Err(Failure::arguments(refusal)),

@@ -1,15 +1,12 @@
 //! The `defrag` and `move-leader` commands.
 
-use std::time::Duration;
-
 use detcd_api::etcdserverpb::{DefragmentRequest, MoveLeaderRequest, StatusRequest};
-use detcd_runtime::tokio::TokioRuntime;
-use openraft_rt::{AsyncRuntime, Instant};
+use openraft_rt::Instant as _;
 use serde::Serialize;
 
 use super::{endpoint, ids};
 use crate::cli::{Defrag, Global, MoveLeader};
-use crate::duration;
+use crate::duration::{self, Moment};
 use crate::failure::{Failure, Result};
 use crate::output::Say;
 use crate::print::{Report, Style};
@@ -19,14 +16,13 @@ use crate::session::{Session, sent};
 pub async fn defrag(defrag: &Defrag, global: &Global, say: &mut impl Say) -> Result<()> {
     let mut failed = false;
     for endpoint in endpoint::chosen(defrag.cluster, global).await? {
-        let begin = <TokioRuntime as AsyncRuntime>::Instant::now();
+        let begin = Moment::now();
         let done = async {
             let session = Session::open_one(&endpoint, global).await?;
             sent!(session, maintenance.defragment(DefragmentRequest {})).await
         };
         let done = done.await;
-        let took: Duration = <TokioRuntime as AsyncRuntime>::Instant::now() - begin;
-        let took = duration::text(took);
+        let took = duration::text(begin.elapsed());
         match done {
             Ok(_) => {
                 let line = format!("Finished defragmenting etcd member[{endpoint}]. took {took}\n");

@@ -6,7 +6,7 @@ use detcd_api::etcdserverpb::{
 };
 use serde::Serialize;
 
-use super::ids;
+use super::{get, ids};
 use crate::cli::{Global, Member, MemberAdd, MemberUpdate};
 use crate::failure::{Failure, Result};
 use crate::output::Say;
@@ -62,11 +62,7 @@ pub async fn run(
 /// Builds the request of `member list`. `consistency` is `l` for linearizable or `s` for
 /// serializable.
 pub fn list_request(consistency: &str) -> Result<MemberListRequest> {
-    match consistency {
-        "l" => Ok(MemberListRequest { linearizable: true }),
-        "s" => Ok(MemberListRequest { linearizable: false }),
-        other => Err(Failure::feature(format!("unknown consistency flag \"{other}\""))),
-    }
+    Ok(MemberListRequest { linearizable: !get::is_serializable(consistency)? })
 }
 
 fn id(arguments: &[String]) -> Result<u64> {

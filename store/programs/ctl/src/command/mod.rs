@@ -14,7 +14,7 @@ pub mod elect;
 pub mod endpoint;
 mod export;
 pub mod get;
-mod ids;
+pub(crate) mod ids;
 mod import;
 pub mod lease;
 mod lease_keep_alive;
@@ -63,7 +63,7 @@ pub async fn run(cli: &Cli, say: &mut impl Say) -> Result<()> {
     let style = Style::new(global)?;
     let answer = match &cli.command {
         Command::Version => {
-            say(versions().as_bytes());
+            say(versions("etcdctl").as_bytes());
             return Ok(());
         }
         Command::Options => {
@@ -127,8 +127,8 @@ pub async fn run(cli: &Cli, say: &mut impl Say) -> Result<()> {
 }
 
 /// The output of `version`.
-fn versions() -> String {
+pub(crate) fn versions(tool: &str) -> String {
     let server = version::SERVER;
     let api: Vec<&str> = server.split('.').take(2).collect();
-    format!("etcdctl version: {server}\nAPI version: {}\n", api.join("."))
+    format!("{tool} version: {server}\nAPI version: {}\n", api.join("."))
 }

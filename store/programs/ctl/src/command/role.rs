@@ -182,15 +182,11 @@ struct RoleJson {
 
 #[derive(Serialize)]
 struct PermissionJson {
-    #[serde(rename = "permType", skip_serializing_if = "is_zero")]
+    #[serde(rename = "permType", skip_serializing_if = "crate::print::is_default")]
     kind: i32,
     key: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     range_end: String,
-}
-
-fn is_zero(number: &i32) -> bool {
-    *number == 0
 }
 
 pub fn permits(role: &str, answer: &AuthRoleGetResponse) -> Report {

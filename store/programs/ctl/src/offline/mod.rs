@@ -14,13 +14,14 @@ pub mod verify;
 mod write_behind;
 
 use clap::CommandFactory as _;
-use detcd_config::version;
 use detcd_etcd_format::{RowHasher, SnapshotContent};
 use detcd_runtime::tokio::raise_descriptor_limit;
 
 use self::cli::{Cli, Command, Snapshot};
 use self::file::SnapshotPath;
 use self::print::{Hash, Style};
+use crate::command::ids::one;
+use crate::command::versions;
 use crate::completion;
 use crate::failure::{Failure, Result};
 
@@ -51,11 +52,7 @@ pub async fn run(cli: &Cli) -> Result<Vec<u8>> {
         Command::Completion(completion) => {
             completion::script(Cli::command(), &cli.program, &completion.arguments)
         }
-        Command::Version => {
-            let server = version::SERVER;
-            let api: Vec<&str> = server.split('.').take(2).collect();
-            Ok(format!("etcdutl version: {server}\nAPI version: {}\n", api.join(".")).into())
-        }
+        Command::Version => Ok(versions("etcdutl").into()),
     }
 }
 
@@ -71,13 +68,6 @@ pub async fn snapshot(command: &Snapshot, write_out: &str) -> Result<Vec<u8>> {
             restore::restore(flags).await?;
             Ok(Vec::new())
         }
-    }
-}
-
-fn one<'a>(arguments: &'a [String], problem: &str) -> Result<&'a str> {
-    match arguments {
-        [one] => Ok(one),
-        _ => Err(Failure::arguments(problem)),
     }
 }
 

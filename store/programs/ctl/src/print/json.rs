@@ -33,7 +33,7 @@ pub(super) fn print(answer: &Answer, hex: bool) -> Result<Vec<u8>> {
     Ok(line)
 }
 
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
@@ -131,16 +131,12 @@ impl From<&rpc::PutResponse> for Put {
 struct Range {
     #[serde(skip_serializing_if = "Option::is_none")]
     header: Option<Header>,
-    #[serde(skip_serializing_if = "is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     kvs: Vec<KeyValue>,
     #[serde(skip_serializing_if = "is_default")]
     more: bool,
     #[serde(skip_serializing_if = "is_default")]
     count: i64,
-}
-
-fn is_empty<T>(list: &[T]) -> bool {
-    list.is_empty()
 }
 
 impl From<&rpc::RangeResponse> for Range {
@@ -160,7 +156,7 @@ struct Del {
     header: Option<Header>,
     #[serde(skip_serializing_if = "is_default")]
     deleted: i64,
-    #[serde(skip_serializing_if = "is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     prev_kvs: Vec<KeyValue>,
 }
 
@@ -180,7 +176,7 @@ struct Txn {
     header: Option<Header>,
     #[serde(skip_serializing_if = "is_default")]
     succeeded: bool,
-    #[serde(skip_serializing_if = "is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     responses: Vec<TxnResponse>,
 }
 

@@ -20,7 +20,7 @@ use prost::Message as _;
 pub use self::report::Report;
 
 pub(crate) use self::fields::{Ids, header_fields, member_fields, quoted};
-pub(crate) use self::json::{Header, Member as MemberJson, header, header_with_ids};
+pub(crate) use self::json::{Header, Member as MemberJson, header, header_with_ids, is_default};
 pub(crate) use self::table::{render, size};
 use crate::cli::Global;
 use crate::failure::{Failure, Result};

@@ -3,7 +3,7 @@
 use detcd_api::etcdserverpb::{
     DeleteRangeResponse, PutResponse, RangeResponse, TxnResponse, WatchResponse, response_op,
 };
-use detcd_api::mvccpb::{Event, KeyValue, event::EventType};
+use detcd_api::mvccpb::{Event, KeyValue};
 
 use super::table::{member_cells, status_cells};
 use super::{Answer, Health, bytes};
@@ -84,10 +84,7 @@ impl Page {
     }
 
     fn event(&mut self, event: &Event) {
-        self.line(match event.r#type() {
-            EventType::Put => "PUT",
-            EventType::Delete => "DELETE",
-        });
+        self.line(event.r#type().as_str_name());
         event.prev_kv.iter().for_each(|kv| self.key_value(kv));
         event.kv.iter().for_each(|kv| self.key_value(kv));
     }
