@@ -13,7 +13,7 @@ pub(crate) fn run() -> Option<ExitCode> {
     let mut arguments = std::env::args_os().skip(1);
     arguments.next().filter(|first| first == "backup")?;
     let command = Command::read(arguments.collect()).unwrap_or_else(|usage| usage.exit());
-    Some(match until_signal(&command) {
+    Some(match signals::with_runtime(|signal| until_signal(&command, signal)) {
         Ok(None) => ExitCode::SUCCESS,
         Ok(Some(signal)) => signals::end_by(signal),
         Err(problem) => {
@@ -24,18 +24,10 @@ pub(crate) fn run() -> Option<ExitCode> {
 }
 
 /// A signal cancels the command, which then removes its temporary files.
-fn until_signal(command: &Command) -> Result<Option<c_int>, String> {
-    let mut signal =
-        EndSignal::listen().map_err(|error| format!("cannot handle signals: {error}"))?;
-    let runtime = tokio::runtime::Runtime::new().map_err(|error| error.to_string())?;
-    let ended = runtime.block_on(async {
-        tokio::select! {
-            biased;
-            done = detcd_backup::run(command) => done.map(|()| None),
-            signal = signal.received() => Ok(Some(signal)),
-        }
-    });
-    // Do not wait for blocking threads: one may still be verifying a large file.
-    runtime.shutdown_background();
-    ended
+async fn until_signal(command: &Command, mut signal: EndSignal) -> Result<Option<c_int>, String> {
+    tokio::select! {
+        biased;
+        done = detcd_backup::run(command) => done.map(|()| None),
+        signal = signal.received() => Ok(Some(signal)),
+    }
 }

@@ -119,9 +119,8 @@ mod tests {
 
     #[test]
     fn rotation_keeps_every_line_and_removes_only_its_own_old_files() {
-        let folder = std::env::temp_dir().join(format!("detcd-rotation-{}", std::process::id()));
-        fs::create_dir_all(&folder).unwrap();
-        let (log, foreign) = (folder.join("etcd.log"), folder.join("etcd-events.log"));
+        let folder = tempfile::tempdir().unwrap();
+        let [log, foreign] = ["etcd.log", "etcd-events.log"].map(|name| folder.path().join(name));
         fs::write(&foreign, "").unwrap();
         let tiny = Rotation { bytes_max: 4, ..Rotation::parse("{}").unwrap() };
         let file = LogFile::open(&log, Some(tiny)).unwrap();
@@ -142,6 +141,5 @@ mod tests {
         oldest.set_modified(std::time::UNIX_EPOCH).unwrap();
         assert_eq!(kept(), ["5\n6\n"]);
         assert!(foreign.exists());
-        fs::remove_dir_all(folder).unwrap();
     }
 }

@@ -105,7 +105,7 @@ fn run_member(settings: Settings) -> ExitCode {
     #[cfg(target_os = "linux")]
     let _ = rustix::thread::disable_transparent_huge_pages(true);
     let invocation = settings.invocation();
-    match live(settings, log) {
+    match signals::with_runtime(|signal| run(settings, log, signal)) {
         Ok(Reason::Signal(signal)) => signals::end_by(signal),
         Ok(Reason::Removed) => ExitCode::SUCCESS,
         Ok(Reason::Repair) => {
@@ -144,16 +144,6 @@ fn complain(problems: &[String]) {
     for problem in problems {
         let _ = writeln!(io::stderr(), "detcd: {problem}");
     }
-}
-
-fn live(settings: Settings, log: Log) -> Result<Reason, String> {
-    let signal = EndSignal::listen().map_err(|error| format!("cannot handle signals: {error}"))?;
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| error.to_string())?;
-    let ended = runtime.block_on(run(settings, log, signal));
-    // Dropping the runtime would wait for its blocking threads, one of which may hang in an fsync.
-    runtime.shutdown_background();
-    ended
 }
 
 async fn run(settings: Settings, log: Log, mut signal: EndSignal) -> Result<Reason, String> {

@@ -40,12 +40,7 @@ fn live(mut command: Command) -> Result<c_int, String> {
     {
         provide_certificate(flags)?;
     }
-    let signal = EndSignal::listen().map_err(|error| format!("cannot handle signals: {error}"))?;
-    let runtime = tokio::runtime::Runtime::new().map_err(|error| error.to_string())?;
-    let ended = runtime.block_on(serve(command, signal));
-    // Do not wait for blocking threads: one may hang in a DNS lookup.
-    runtime.shutdown_background();
-    ended
+    signals::with_runtime(|signal| serve(command, signal))
 }
 
 async fn serve(command: Command, mut signal: EndSignal) -> Result<c_int, String> {

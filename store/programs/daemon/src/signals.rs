@@ -24,7 +24,7 @@ pub(crate) struct EndSignal {
 }
 
 impl EndSignal {
-    pub(crate) fn listen() -> io::Result<Self> {
+    fn listen() -> io::Result<Self> {
         let mut signals = Signals::new([SIGTERM, SIGINT])?;
         let (sender, received) = oneshot::channel();
         thread::Builder::new().name("signals".to_owned()).spawn(move || {
@@ -44,6 +44,19 @@ impl EndSignal {
             Err(_) => std::future::pending().await,
         }
     }
+}
+
+/// Runs `work` on a new runtime, and gives it the signal.
+pub(crate) fn with_runtime<T>(
+    work: impl AsyncFnOnce(EndSignal) -> Result<T, String>,
+) -> Result<T, String> {
+    let signal = EndSignal::listen().map_err(|error| format!("cannot handle signals: {error}"))?;
+    let runtime = tokio::runtime::Runtime::new().map_err(|error| error.to_string())?;
+    let ended = runtime.block_on(work(signal));
+    // Dropping the runtime would wait for its blocking threads. One may hang in an fsync or a DNS lookup, or verify a
+    // large file.
+    runtime.shutdown_background();
+    ended
 }
 
 pub(crate) fn name(signal: c_int) -> &'static str {

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 
 use detcd_node::config::{Config, Url, UrlError};
 
-use super::flag::Effect;
+use super::flag::{Effect, Flag};
 use super::table::{self, FLAGS};
 use super::value::Value as _;
 use super::{Source, value};
@@ -46,25 +46,27 @@ impl Arguments {
                 parsed.stray = arguments.next();
                 return parsed;
             }
-            parsed.take(flag, &mut arguments);
+            let taken = parsed.take(flag, &mut arguments);
+            parsed.source.problems.extend(taken.err());
         }
         parsed
     }
 
-    fn take(&mut self, argument: &str, rest: &mut impl Iterator<Item = String>) {
+    fn take(
+        &mut self,
+        argument: &str,
+        mut rest: impl Iterator<Item = String>,
+    ) -> Result<(), String> {
         let (name, given) = match argument.split_once('=') {
             Some((name, value)) => (name, Some(value.to_owned())),
             None => (argument, None),
         };
         if matches!(name, "h" | "help") {
             self.wants_help = true;
-            return;
+            return Ok(());
         }
         let origin = format!("--{name}");
-        let Some(flag) = table::find(name) else {
-            self.source.problems.push(unknown(name));
-            return;
-        };
+        let flag = table::find(name).ok_or_else(|| unknown(name))?;
         if let Some(other) =
             self.source.values.get(flag.name()).filter(|other| other.origin != origin)
         {
@@ -77,32 +79,27 @@ impl Arguments {
         let value = match given {
             Some(value) => value,
             None if flag.is_switch() => "true".to_owned(),
-            None => match rest.next() {
-                Some(value) => value,
-                None => {
-                    self.source.problems.push(format!("{origin} needs a value"));
-                    return;
-                }
-            },
+            None => rest.next().ok_or_else(|| format!("{origin} needs a value"))?,
         };
-        if let Effect::Config(field) = flag.effect()
-            && let Err(problem) = (field.set)(&mut Config::default(), &value)
-        {
-            self.source.problems.push(format!("{origin}: {problem}"));
-        } else if let Some(problem) = malformed_url(name, &value) {
-            self.source.problems.push(format!("{origin}: {problem}"));
-        } else if name == "v2-deprecation"
-            && let Err(problem) = value::v2_stage(&value)
-        {
-            self.source.problems.push(format!("{origin}: {problem}"));
-        } else if !flag.is_switch() || matches!(flag.effect(), Effect::Ignored { .. }) {
-            self.source.give(flag, &value, origin);
-        } else if let Some(value) = value::switch(&value) {
-            self.source.give(flag, &value.to_string(), origin);
-        } else {
-            self.source.problems.push(format!("{origin}: {value:?} is neither true nor false"));
-        }
+        let value = checked(flag, name, value).map_err(|problem| format!("{origin}: {problem}"))?;
+        self.source.give(flag, &value, origin);
+        Ok(())
     }
+}
+
+/// Returns the value, with a boolean as `true` or `false`. `name` is the flag's name as it was given.
+fn checked(flag: &Flag, name: &str, value: String) -> Result<String, String> {
+    if let Effect::Config(field) = flag.effect() {
+        (field.set)(&mut Config::default(), &value)?;
+    }
+    if let Some(problem) = malformed_url(name, &value) {
+        return Err(problem.to_string());
+    }
+    if name == "v2-deprecation" {
+        value::v2_stage(&value)?;
+    }
+    let is_boolean = flag.is_switch() && !matches!(flag.effect(), Effect::Ignored { .. });
+    Ok(if is_boolean { bool::parse(&value)?.to_string() } else { value })
 }
 
 /// Returns the first URL error in a `--*-urls` flag. Checked during parsing, as in etcd, so that the exit code is

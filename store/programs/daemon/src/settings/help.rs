@@ -1,8 +1,6 @@
 //! The text of `--help`.
 
-use std::fmt::Write as _;
-
-use super::flag::Effect;
+use super::flag::{Effect, Flag};
 use super::table::FLAGS;
 
 /// Builds the help text. Supported flags get a description; ignored, unsupported and renamed flags are only listed.
@@ -18,35 +16,26 @@ pub(super) fn text() -> String {
     let (mut unsupported, mut former, mut without_effect) = (Vec::new(), Vec::new(), Vec::new());
     for flag in FLAGS {
         match flag.effect() {
-            Effect::Config(_) | Effect::Process { .. } => {}
-            Effect::Unsupported { .. } => {
-                unsupported.push(flag.name());
-                continue;
-            }
-            Effect::SameAs(_) => {
-                former.push(flag.name());
-                continue;
-            }
-            Effect::Ignored { .. } | Effect::Fixed { .. } => {
-                without_effect.push(flag.name());
-                continue;
-            }
+            Effect::Config(_) | Effect::Process { .. } => text += &description(flag),
+            Effect::Unsupported { .. } => unsupported.push(flag.name()),
+            Effect::SameAs(_) => former.push(flag.name()),
+            Effect::Ignored { .. } | Effect::Fixed { .. } => without_effect.push(flag.name()),
         }
-        let default = flag.default();
-        let default = if flag.is_switch() || default.is_empty() {
-            String::new()
-        } else {
-            format!(" (default {default})")
-        };
-        writeln!(text, "  --{}\n        {}{default}", flag.name(), flag.help())
-            .expect("a string can be written");
     }
     for (title, names) in [
         ("Not supported", unsupported),
         ("Former names, with the same effect as the current ones", former),
         ("Accepted without effect, for compatibility with etcd", without_effect),
     ] {
-        write!(text, "\n{title}:\n  {}\n", names.join(", ")).expect("a string can be written");
+        text += &format!("\n{title}:\n  {}\n", names.join(", "));
     }
     text
+}
+
+fn description(flag: &Flag) -> String {
+    let (name, help, default) = (flag.name(), flag.help(), flag.default());
+    match flag.is_switch() || default.is_empty() {
+        true => format!("  --{name}\n        {help}\n"),
+        false => format!("  --{name}\n        {help} (default {default})\n"),
+    }
 }

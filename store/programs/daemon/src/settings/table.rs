@@ -81,6 +81,10 @@ const fn fixed(default: &'static str, reason: &'static str) -> Effect {
     Effect::Fixed { default, reason }
 }
 
+const fn former(name: &'static str, current: &'static str) -> Flag {
+    Flag(name, Effect::SameAs(current), "")
+}
+
 const CHECKPOINTS: &str = "the remaining times of leases are always stored";
 const NO_FEATURE: &str = "detcd has no such feature";
 
@@ -553,61 +557,28 @@ pub(super) static FLAGS: &[Flag] = &[
     Flag("experimental-enable-lease-checkpoint-persist", fixed("true", CHECKPOINTS), ""),
     Flag("experimental-txn-mode-write-with-shared-buffer", ignored("true"), ""),
     Flag("experimental-stop-grpc-service-on-defrag", fixed("false", NO_FEATURE), ""),
-    Flag(
-        "experimental-watch-progress-notify-interval",
-        Effect::SameAs("watch-progress-notify-interval"),
-        "",
-    ),
-    Flag("experimental-corrupt-check-time", Effect::SameAs("corrupt-check-time"), ""),
-    Flag("experimental-compact-hash-check-time", Effect::SameAs("compact-hash-check-time"), ""),
-    Flag("experimental-compaction-batch-limit", Effect::SameAs("compaction-batch-limit"), ""),
-    Flag("experimental-compaction-sleep-interval", Effect::SameAs("compaction-sleep-interval"), ""),
-    Flag(
-        "experimental-peer-skip-client-san-verification",
-        Effect::SameAs("peer-skip-client-san-verification"),
-        "",
-    ),
-    Flag("experimental-warning-apply-duration", Effect::SameAs("warning-apply-duration"), ""),
-    Flag(
-        "experimental-warning-unary-request-duration",
-        Effect::SameAs("warning-unary-request-duration"),
-        "",
-    ),
-    Flag(
+    former("experimental-watch-progress-notify-interval", "watch-progress-notify-interval"),
+    former("experimental-corrupt-check-time", "corrupt-check-time"),
+    former("experimental-compact-hash-check-time", "compact-hash-check-time"),
+    former("experimental-compaction-batch-limit", "compaction-batch-limit"),
+    former("experimental-compaction-sleep-interval", "compaction-sleep-interval"),
+    former("experimental-peer-skip-client-san-verification", "peer-skip-client-san-verification"),
+    former("experimental-warning-apply-duration", "warning-apply-duration"),
+    former("experimental-warning-unary-request-duration", "warning-unary-request-duration"),
+    former(
         "experimental-bootstrap-defrag-threshold-megabytes",
-        Effect::SameAs("bootstrap-defrag-threshold-megabytes"),
-        "",
+        "bootstrap-defrag-threshold-megabytes",
     ),
-    Flag("experimental-downgrade-check-time", Effect::SameAs("downgrade-check-time"), ""),
-    Flag("experimental-max-learners", Effect::SameAs("max-learners"), ""),
-    Flag("experimental-memory-mlock", Effect::SameAs("memory-mlock"), ""),
-    Flag("experimental-snapshot-catchup-entries", Effect::SameAs("snapshot-catchup-entries"), ""),
-    Flag("experimental-snapshot-catch-up-entries", Effect::SameAs("snapshot-catchup-entries"), ""),
-    Flag(
-        "experimental-enable-distributed-tracing",
-        Effect::SameAs("enable-distributed-tracing"),
-        "",
-    ),
-    Flag(
-        "experimental-distributed-tracing-address",
-        Effect::SameAs("distributed-tracing-address"),
-        "",
-    ),
-    Flag(
-        "experimental-distributed-tracing-service-name",
-        Effect::SameAs("distributed-tracing-service-name"),
-        "",
-    ),
-    Flag(
-        "experimental-distributed-tracing-instance-id",
-        Effect::SameAs("distributed-tracing-instance-id"),
-        "",
-    ),
-    Flag(
-        "experimental-distributed-tracing-sampling-rate",
-        Effect::SameAs("distributed-tracing-sampling-rate"),
-        "",
-    ),
+    former("experimental-downgrade-check-time", "downgrade-check-time"),
+    former("experimental-max-learners", "max-learners"),
+    former("experimental-memory-mlock", "memory-mlock"),
+    former("experimental-snapshot-catchup-entries", "snapshot-catchup-entries"),
+    former("experimental-snapshot-catch-up-entries", "snapshot-catchup-entries"),
+    former("experimental-enable-distributed-tracing", "enable-distributed-tracing"),
+    former("experimental-distributed-tracing-address", "distributed-tracing-address"),
+    former("experimental-distributed-tracing-service-name", "distributed-tracing-service-name"),
+    former("experimental-distributed-tracing-instance-id", "distributed-tracing-instance-id"),
+    former("experimental-distributed-tracing-sampling-rate", "distributed-tracing-sampling-rate"),
     // Flags that have had no effect in etcd for years.
     Flag("cluster-active-size", ignored("false"), ""),
     Flag("cluster-remove-delay", ignored("false"), ""),
