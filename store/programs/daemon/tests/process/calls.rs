@@ -8,7 +8,7 @@ use detcd_api::peer::{ForwardRequest, VoteRequest};
 use detcd_api::v3lockpb::{LockRequest, UnlockRequest};
 use tonic::{Code, Request};
 
-use super::connections::{channel, serving};
+use super::connections::{channel, logged, serving};
 use super::daemon::PATIENCE;
 use super::http;
 
@@ -70,16 +70,20 @@ async fn metadata_may_be_large() {
 }
 
 #[tokio::test]
-async fn the_peer_port_refuses_members_of_another_cluster() {
+async fn the_peer_port_refuses_members_of_another_cluster_with_one_warning() {
     let (member, client) = serving(&[]).await;
     let header =
         client.kv().range(RangeRequest::key("k")).await.unwrap().into_inner().header.unwrap();
     let (cluster_id, recipient) = (!header.cluster_id, header.member_id);
     let channel = channel(&format!("127.0.0.1:{}", member.peer_port)).await;
     let mut peer = PeerClient::with_origin(channel, "http://peer".parse().unwrap());
-    let vote = peer.vote(VoteRequest { cluster_id, recipient, ..Default::default() }).await;
-    let write = peer.forward(ForwardRequest { cluster_id, recipient, ..Default::default() }).await;
-    for refusal in [vote.unwrap_err(), write.unwrap_err()] {
-        assert_eq!(refusal.message(), detcd_api::Error::ClusterIDMismatch.message());
+    let mismatch = detcd_api::Error::ClusterIDMismatch.message();
+    for _ in 0..10 {
+        let vote = peer.vote(VoteRequest { cluster_id, recipient, ..Default::default() }).await;
+        assert_eq!(vote.unwrap_err().message(), mismatch);
     }
+    logged(&member, "cluster ID mismatch", 1).await;
+    assert_eq!(member.log().matches("cluster ID mismatch").count(), 1);
+    let write = peer.forward(ForwardRequest { cluster_id, recipient, ..Default::default() }).await;
+    assert_eq!(write.unwrap_err().message(), mismatch);
 }

@@ -9,8 +9,6 @@ use detcd_api::etcdserverpb::{
     AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest, DefragmentRequest, PutRequest,
     RangeRequest,
 };
-use detcd_api::peer::VoteRequest;
-use detcd_api::peer::peer_client::PeerClient;
 use detcd_node::grpc::{self, Channel, KeepAlive};
 use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
 
@@ -134,20 +132,6 @@ async fn all_ports_together_cannot_use_up_the_file_descriptors() {
     assert!(clients > 100 && peers > 10 && monitors > 10, "{clients}, {peers}, {monitors}");
     assert!(clients + peers + monitors <= 150, "{clients}, {peers}, {monitors}");
     client.maintenance().defragment(DefragmentRequest {}).await.unwrap();
-}
-
-#[tokio::test]
-async fn a_peer_of_another_cluster_causes_one_warning() {
-    let member = started(&[]);
-    connected(&member).await;
-    let channel = channel(&member.peer_url().replace("http://", "")).await;
-    let mut peer = PeerClient::with_origin(channel, "http://peer".parse().unwrap());
-    for _ in 0..10 {
-        let refused = peer.vote(VoteRequest::default()).await.unwrap_err();
-        assert!(refused.message().contains("cluster ID mismatch"), "{refused}");
-    }
-    logged(&member, "cluster ID mismatch", 1).await;
-    assert_eq!(member.log().matches("cluster ID mismatch").count(), 1);
 }
 
 #[tokio::test]

@@ -31,13 +31,14 @@ pub(super) fn after_etcd() -> Member {
     member
 }
 
-async fn takes_over(member: &Member) {
+/// Asserts that the member has the last value of the key `greeting` and accepts writes, also after a restart.
+async fn serves_greeting(member: &Member, value: &str, revision: i64) {
     for restart in 0..2 {
         member.start();
         let mut client = connected(member).await;
         let row = client.get("greeting", 0).await.unwrap().unwrap();
-        assert_eq!((row.value.as_str(), row.revision), ("hello 4", 6));
-        assert_eq!(client.put("later", "x").await.unwrap(), 7 + restart);
+        assert_eq!((row.value.as_str(), row.revision), (value, revision));
+        assert_eq!(client.put("later", "x").await.unwrap(), revision + 1 + restart);
         member.stop().await;
     }
 }
@@ -46,7 +47,7 @@ async fn takes_over(member: &Member) {
 async fn an_etcd_directory_is_taken_over_and_its_files_stay() {
     let member = after_etcd();
     let folder = member.data_dir.join("member");
-    takes_over(&member).await;
+    serves_greeting(&member, "hello 4", 6).await;
     assert_eq!(fs::read(folder.join("etcd/snap/db")).unwrap(), DATABASE);
     assert_eq!(fs::read(folder.join("etcd/wal").join(LOG_NAME)).unwrap(), LOG);
     assert!(is_marked(&folder));
@@ -79,14 +80,7 @@ async fn opens(files: &[(&str, &[u8])]) {
         GzDecoder::new(packed).read_to_end(&mut bytes).unwrap();
         write(&member.data_dir.join("member"), name, &bytes);
     }
-    for restart in 0..2 {
-        member.start();
-        let mut client = connected(&member).await;
-        let row = client.get("greeting", 0).await.unwrap().unwrap();
-        assert_eq!((row.value.as_str(), row.revision), ("hello 2", 3));
-        assert_eq!(client.put("later", "x").await.unwrap(), 4 + restart);
-        member.stop().await;
-    }
+    serves_greeting(&member, "hello 2", 3).await;
 }
 
 /// Whether supervisors find what they look for, and neither etcd nor a backup job can use it.
@@ -128,7 +122,7 @@ async fn takeover_needs_wal_dir_if_etcds_wal_is_elsewhere() {
     assert!(said.contains("set --wal-dir as for etcd"), "{said}");
     assert_eq!(fs::read(folder.join("snap/db")).unwrap(), DATABASE);
     member.flags.push(format!("--wal-dir={}", elsewhere.display()));
-    takes_over(&member).await;
+    serves_greeting(&member, "hello 4", 6).await;
     assert_eq!(fs::read(elsewhere.join(LOG_NAME)).unwrap(), LOG);
 }
 

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 use std::future::Future;
-use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio::task::JoinHandle;
 
@@ -112,39 +112,9 @@ pub async fn members_are_restarted_in_turn<C: Client>(cluster: &Cluster) {
     load.ends_well::<C>(cluster).await;
 }
 
-/// The times of acknowledged writes.
-#[derive(Debug, Default)]
-struct Progress {
-    times: Mutex<Vec<Instant>>,
-}
-
-impl Progress {
-    fn acknowledged(&self) {
-        self.times.lock().expect("no poisoned lock").push(Instant::now());
-    }
-
-    fn count(&self) -> usize {
-        self.times.lock().expect("no poisoned lock").len()
-    }
-
-    /// Prints the longest gap between acknowledged writes, for information only. Use `--nocapture`
-    /// to see it.
-    fn tell(&self) {
-        let times = self.times.lock().expect("no poisoned lock");
-        let longest = times.windows(2).map(|pair| pair[1] - pair[0]).max();
-        let all = times.first().zip(times.last()).map(|(first, last)| *last - *first);
-        eprintln!(
-            "{} writes in {:.2?}, longest pause {:.2?}",
-            times.len(),
-            all.unwrap_or(Duration::ZERO),
-            longest.unwrap_or(Duration::ZERO)
-        );
-    }
-}
-
 /// The clients that write and watch during a test.
 struct Load {
-    acknowledged: Arc<Progress>,
+    acknowledged: Arc<AtomicUsize>,
     writers: Vec<JoinHandle<Vec<Row>>>,
     watcher: JoinHandle<Vec<Row>>,
 }
@@ -154,7 +124,7 @@ impl Load {
     async fn start<C: Client>(cluster: &Cluster, watched: &Member, writes: usize) -> Self {
         let from = put::<C>(&cluster.addresses(), FIRST).await;
         let mut addresses = cluster.addresses();
-        let acknowledged = Arc::new(Progress::default());
+        let acknowledged = Arc::new(AtomicUsize::new(0));
         let mut writers = Vec::new();
         for number in 0..WRITERS {
             addresses.rotate_left(1);
@@ -171,7 +141,7 @@ impl Load {
     /// Waits for this many acknowledged writes.
     async fn reaches(&self, count: usize) {
         let what = format!("{count} acknowledged writes");
-        let seen = || self.acknowledged.count() >= count;
+        let seen = || self.acknowledged.load(Ordering::Relaxed) >= count;
         eventually(&what, async || seen().then_some(())).await;
     }
 
@@ -182,7 +152,6 @@ impl Load {
             acknowledged
                 .extend(patiently("the end of a writer", writer).await.expect("no writer panics"));
         }
-        self.acknowledged.tell();
         put::<C>(&cluster.addresses(), LAST).await;
         let seen = patiently("the last event", self.watcher).await.expect("all events in order");
         let seen: BTreeMap<i64, Row> = seen.into_iter().map(|row| (row.revision, row)).collect();
@@ -221,7 +190,7 @@ async fn write<C: Client>(
     addresses: Vec<String>,
     number: usize,
     writes: usize,
-    acknowledged: Arc<Progress>,
+    acknowledged: Arc<AtomicUsize>,
 ) -> Vec<Row> {
     let mut rows = Vec::new();
     let mut attempt = 0;
@@ -239,7 +208,7 @@ async fn write<C: Client>(
             let value = format!("{number}-{attempt}");
             let Ok(revision) = client.put(&key, &value).await else { break };
             rows.push(Row { key, value, revision });
-            acknowledged.acknowledged();
+            acknowledged.fetch_add(1, Ordering::Relaxed);
         }
         pause().await;
     }

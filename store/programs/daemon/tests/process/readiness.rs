@@ -1,23 +1,10 @@
 //! Tests what supervisors and start scripts learn from probes and from the log.
 
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
-
 use super::BINARY;
 use super::connections::connected;
 use super::daemon::{Cluster, Member, eventually, free_port};
+use super::http::{answer, get};
 use super::monitoring::catch_up_by_snapshot;
-
-/// Sends a GET request and returns the status code.
-async fn status(port: u16, path: &str, headers: &str) -> Option<String> {
-    let mut stream = TcpStream::connect(("127.0.0.1", port)).await.ok()?;
-    let request =
-        format!("GET {path} HTTP/1.1\r\nHost: member\r\nConnection: close\r\n{headers}\r\n");
-    stream.write_all(request.as_bytes()).await.ok()?;
-    let mut response = String::new();
-    stream.read_to_string(&mut response).await.ok()?;
-    response.split(' ').nth(1).map(str::to_owned)
-}
 
 /// Waits until the log has `text` after its first `skip` bytes. Returns the log from there up to the text.
 async fn logged(member: &Member, skip: usize, text: &str) -> String {
@@ -32,9 +19,10 @@ async fn a_founder_that_waits_for_the_others_is_alive_but_not_ready() {
     member.start();
     logged(member, 0, "waiting for a quorum").await;
     for (path, expected) in [("/livez", "200"), ("/readyz", "503"), ("/health", "503")] {
-        assert_eq!(status(port, path, "").await.as_deref(), Some(expected), "{path}");
+        assert!(get(port, path).starts_with(&format!("HTTP/1.1 {expected}")), "{path}");
     }
-    status(member.peer_port, "/raft/stream/message/1", "X-Server-From: 2\r\n").await.unwrap();
+    let sent = answer(member.peer_port, "GET /raft/stream/message/1", "X-Server-From: 2\r\n", &[]);
+    assert!(sent.starts_with("HTTP/1.1 "), "{sent}");
     logged(member, 0, "the cluster mixes etcd and detcd").await;
 }
 

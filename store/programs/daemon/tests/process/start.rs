@@ -72,27 +72,19 @@ async fn fill_segments(member: &Member) {
     until_free(member.peer_port).await;
 }
 
+/// Includes a member that does not find its own name in the member list (S96).
 #[tokio::test]
-async fn an_unknown_flag_is_refused_with_status_2() {
-    let member = member(&["--no-such-flag"]);
-    let said = refused(&member, 2).await;
-    assert!(said.contains("--no-such-flag"), "{said}");
-    assert!(!member.data_dir.exists(), "the failed start created a data directory");
-}
-
-#[tokio::test]
-async fn a_name_that_is_not_in_the_initial_cluster_is_refused_with_etcds_text() {
-    // A member must find its own name in the member list (S96).
-    let scratch = Scratch::new();
-    let mut member = Member::new(BINARY.as_ref(), scratch.path(), "yd-ops-etcd-node1");
-    let cluster = format!("etcd-node1={}", member.peer_url());
-    member.flags = vec![format!("--initial-cluster={cluster}")];
-    let said = refused(&member, 1).await;
-    let text =
-        "couldn't find local name \"yd-ops-etcd-node1\" in the initial cluster configuration";
-    assert!(said.contains(text), "{said}");
-    assert!(said.contains("etcd-node1; set --name"), "{said}");
-    assert!(!member.data_dir.exists(), "the failed start created a data directory");
+async fn wrong_flags_are_refused_before_a_directory_is_created() {
+    let not_listed = "couldn't find local name \"other\" in the initial cluster configuration";
+    for (flag, code, parts) in [
+        ("--no-such-flag", 2, &["--no-such-flag"][..]),
+        ("--name=other", 1, &[not_listed, "alone; set --name"]),
+    ] {
+        let member = member(&[flag]);
+        let said = refused(&member, code).await;
+        assert!(parts.iter().all(|part| said.contains(part)), "{said}");
+        assert!(!member.data_dir.exists(), "{flag} created a data directory");
+    }
 }
 
 #[tokio::test]

@@ -37,19 +37,6 @@ async fn members_restarted_in_turn_under_load_lose_no_acknowledged_write_and_no_
     load::members_are_restarted_in_turn::<Typed>(&cluster).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_member_that_is_terminated_keeps_its_data() {
-    let cluster = Cluster::start(BINARY.as_ref(), 1);
-    let [member] = cluster.members.as_slice() else { panic!("one member was asked for") };
-    let mut client = connected(member).await;
-    let revision = client.put("k", "v").await.unwrap();
-    member.stop().await;
-    member.start();
-    let mut client = connected(member).await;
-    let row = client.get("k", 0).await.unwrap().unwrap();
-    assert_eq!((row.value.as_str(), row.revision), ("v", revision));
-}
-
 #[tokio::test]
 async fn sigterm_and_sigint_are_reraised_after_shutdown() {
     for (name, number) in [("TERM", 15), ("INT", 2)] {

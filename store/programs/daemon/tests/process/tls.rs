@@ -6,10 +6,7 @@ use std::process::Command;
 use std::sync::Arc;
 
 use detcd_api::Client;
-use detcd_api::etcdserverpb::{
-    AuthEnableRequest, AuthRoleAddRequest, AuthUserAddRequest, AuthUserGrantRoleRequest,
-    RangeRequest,
-};
+use detcd_api::etcdserverpb::{AuthUserAddRequest, RangeRequest};
 use detcd_node::config::{Config, TlsOptions, Url};
 use detcd_node::grpc::{self, Channel};
 use detcd_node::runtime::tokio::{DirectoryDisk, TcpNetwork, TokioRuntime};
@@ -147,15 +144,8 @@ async fn the_name_in_a_certificate_is_the_user() {
         pki.connect(&member, &invalid).await.expect_err("the certificate is invalid");
     }
 
-    let mut auth = root.auth();
-    let role = AuthRoleAddRequest { name: "root".to_owned() };
-    auth.role_add(role).await.unwrap();
-    for name in ["root", "alice"] {
-        auth.user_add(AuthUserAddRequest::new(name, "secret")).await.unwrap();
-    }
-    let grant = AuthUserGrantRoleRequest { user: "root".to_owned(), role: "root".to_owned() };
-    auth.user_grant_role(grant).await.unwrap();
-    auth.auth_enable(AuthEnableRequest {}).await.unwrap();
+    root.auth().user_add(AuthUserAddRequest::new("alice", "secret")).await.unwrap();
+    connections::enable_auth(&root).await;
     assert_eq!(put(&root).await, Ok(()));
     for name in ["alice", "nobody"] {
         let client = pki.connect(&member, &pki.ca.issue(name, &[])).await.unwrap();
