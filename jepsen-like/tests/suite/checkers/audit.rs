@@ -1,11 +1,8 @@
 //! Tests the checker of audit logs.
 
-use jepsen_like::history::{
-    AuditLog, DeleteRangeRequest, Event, MaintenanceLine, MaintenanceRecord, PutRequest, Request,
-    RequestOp, TxnRequest,
-};
+use jepsen_like::history::{AuditLog, MaintenanceRecord};
 
-use crate::checkers::support::builder::{HistoryBuilder, done, found, get, put};
+use crate::checkers::support::builder::{HistoryBuilder, delete_from, done, found, get, put, txn};
 
 const FIRST: &str = r#"{"revision":2,"user":null,"request":"put","event":"put","key":"k"}"#;
 const SECOND: &str = r#"{"revision":3,"user":null,"request":"put","event":"put","key":"x"}"#;
@@ -14,10 +11,8 @@ fn example(log: AuditLog) -> HistoryBuilder {
     with_log(HistoryBuilder::default().ok(put("k", "1"), done(2)).ok(put("x", "2"), done(3)), log)
 }
 
-fn with_log(mut example: HistoryBuilder, log: AuditLog) -> HistoryBuilder {
-    let (time, record) =
-        (example.tick(), MaintenanceRecord::Audit(AuditLog { revision: 3, ..log }));
-    example.event(Event::Upkeep(MaintenanceLine { time, called: time, member: 1, record }))
+fn with_log(example: HistoryBuilder, log: AuditLog) -> HistoryBuilder {
+    example.upkeep(MaintenanceRecord::Audit(AuditLog { revision: 3, ..log }))
 }
 
 fn logged(excluded: &[&str], lines: &[&str]) -> HistoryBuilder {
@@ -63,12 +58,7 @@ fn a_member_that_never_crashed_has_no_gap_and_no_torn_line() {
 
 #[test]
 fn a_transaction_that_deletes_a_key_twice_has_a_line_for_each_deletion() {
-    // As in etcd, a put may overlap a deletion that has no upper bound.
-    let delete = DeleteRangeRequest { key: "k".into(), range_end: "\0".into(), prev_kv: false };
-    let write = RequestOp::Put(PutRequest { key: "k".into(), ..PutRequest::default() });
-    let success =
-        vec![RequestOp::DeleteRange(delete.clone()), write, RequestOp::DeleteRange(delete)];
-    let txn = Request::Txn(TxnRequest { success, ..TxnRequest::default() });
+    let txn = txn([delete_from("k"), put("k", ""), delete_from("k")]);
     let line = |event| {
         format!(r#"{{"revision":3,"user":null,"request":"txn","event":"{event}","key":"k"}}"#)
     };

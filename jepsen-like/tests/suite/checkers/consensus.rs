@@ -53,6 +53,11 @@ fn starts(term: u64, candidate: MemberId, is_committed: bool, applied: u64) -> F
     Fact::Started { term, vote, last_log: id(0, 0), applied }
 }
 
+/// A start without a vote and without applied entries.
+fn restarts(term: u64, last_log: LogId) -> Fact {
+    Fact::Started { term, vote: None, last_log, applied: 0 }
+}
+
 fn snapshot(index: u64, installed: bool) -> Fact {
     Fact::Snapshot { last: id(1, index), installed }
 }
@@ -64,7 +69,7 @@ fn three() -> Fact {
 #[test]
 fn a_correct_raft_history_is_legal() {
     told(&[
-        (1, Fact::Started { term: 0, vote: None, last_log: id(0, 0), applied: 0 }),
+        (1, restarts(0, id(0, 0))),
         (1, three()),
         (1, voted(1, 1)),
         (2, voted(1, 1)),
@@ -97,17 +102,8 @@ fn a_correct_raft_history_is_legal() {
 
 #[test]
 fn two_votes_in_a_term_are_reported() {
-    let vote = |candidate| voted(2, candidate);
-    breaks(
-        &[
-            (1, vote(1)),
-            (1, Fact::Stopped),
-            (1, Fact::Started { term: 2, vote: None, last_log: id(0, 0), applied: 0 }),
-            (1, vote(3)),
-        ],
-        "VOTE_ONCE",
-        &["term 2", "member 1 and for member 3"],
-    );
+    let facts = [voted(2, 1), Fact::Stopped, restarts(2, id(0, 0)), voted(2, 3)];
+    breaks(&facts.map(|fact| (1, fact)), "VOTE_ONCE", &["term 2", "member 1 and for member 3"]);
 }
 
 #[test]
@@ -126,18 +122,13 @@ fn a_candidate_that_voted_for_somebody_else_is_reported() {
 #[test]
 fn a_term_that_goes_back_is_reported() {
     breaks(&[(1, follows(4)), (1, follows(3))], "MONOTONIC_TERM", &["from 4 to 3"]);
-    let restart = Fact::Started { term: 1, vote: None, last_log: id(0, 0), applied: 0 };
-    breaks(
-        &[(1, Fact::Voted { term: 2, candidate: 3 }), (1, restart)],
-        "MONOTONIC_TERM",
-        &["from 2 to 1"],
-    );
+    breaks(&[(1, voted(2, 3)), (1, restarts(1, id(0, 0)))], "MONOTONIC_TERM", &["from 2 to 1"]);
 }
 
 #[test]
 fn a_late_role_report_is_not_a_term_regression() {
     told(&[(1, leads(2)), (1, voted(3, 2)), (1, follows(2)), (1, follows(3))]).is_legal();
-    let restart = Fact::Started { term: 2, vote: None, last_log: id(0, 0), applied: 0 };
+    let restart = restarts(2, id(0, 0));
     // A member may report its role in a term before that term is durable, so it may restart in an older term.
     told(&[(1, follows(3)), (1, restart.clone()), (1, follows(2))]).is_legal();
     breaks(&[(1, restart), (1, follows(1))], "MONOTONIC_TERM", &["from 2 to 1"]);
@@ -229,8 +220,7 @@ fn a_read_by_a_leader_that_was_superseded_is_reported() {
 fn a_committed_entry_lost_from_a_log_is_reported() {
     let life =
         |after: Fact| [(2, durable(3, 9)), (1, committed(3, 7)), (2, Fact::Stopped), (2, after)];
-    let restart =
-        |term, index| Fact::Started { term: 4, vote: None, last_log: id(term, index), applied: 0 };
+    let restart = |term, index| restarts(4, id(term, index));
     told(&life(restart(3, 7))).is_legal();
     told(&life(durable(4, 8))).is_legal();
     breaks(&life(restart(3, 6)), "COMMITTED_KEPT", &["member 2", "index 6", "index 7 of term 3"]);
@@ -243,7 +233,6 @@ fn a_committed_entry_lost_from_a_log_is_reported() {
 
 #[test]
 fn only_a_leader_from_before_the_commit_may_lack_an_entry() {
-    let follows = |term| Fact::Role { role: Role::Follower, term };
     let truncation_in = |term| {
         [
             (1, durable(5, 9)),
@@ -259,9 +248,9 @@ fn only_a_leader_from_before_the_commit_may_lack_an_entry() {
     for term in [5, 7, 8] {
         breaks(&truncation_in(term), "COMMITTED_KEPT", &["index 9 of term 5"]);
     }
-    let short = Fact::Started { term: 5, vote: None, last_log: id(4, 6), applied: 0 };
-    let election_in =
-        |term| [(4, follows(7)), (4, committed(5, 9)), (2, short.clone()), (2, leads(term))];
+    let election_in = |term| {
+        [(4, follows(7)), (4, committed(5, 9)), (2, restarts(5, id(4, 6))), (2, leads(term))]
+    };
     told(&election_in(6)).is_legal();
     breaks(&election_in(8), "LEADER_COMPLETENESS", &["index 9", "in term 7"]);
 }
@@ -272,7 +261,7 @@ fn neither_a_long_log_nor_a_first_entry_hides_that_a_leader_lacks_an_entry() {
         let first = id(4, last_log.index + 1);
         [
             (1, committed(3, 6)),
-            (2, Fact::Started { term: 3, vote: None, last_log, applied: 0 }),
+            (2, restarts(3, last_log)),
             (2, Fact::Appended { from: first, last: first }),
             (2, leads(4)),
         ]
@@ -288,7 +277,7 @@ fn the_checks_of_elections_ignore_what_a_rolled_back_member_forgot() {
     let mut broken = |facts: &[(MemberId, Fact)]| {
         elections.violation_in(&told(facts).history.events).map(|violation| violation.guarantee)
     };
-    let rolled_back = Fact::Started { term: 1, vote: None, last_log: id(1, 2), applied: 0 };
+    let rolled_back = restarts(1, id(1, 2));
     assert_eq!(broken(&[(1, committed(2, 6)), (2, follows(2)), (2, rolled_back)]), None);
     assert_eq!(broken(&[(2, leads(3))]), Some("LEADER_COMPLETENESS"));
     assert_eq!(broken(&[(1, leads(4))]), None);
@@ -297,7 +286,6 @@ fn the_checks_of_elections_ignore_what_a_rolled_back_member_forgot() {
 
 #[test]
 fn a_lost_disk_is_accepted_only_if_a_quorum_of_the_others_holds_its_committed_entries() {
-    let empty = Fact::Started { term: 0, vote: None, last_log: id(0, 0), applied: 0 };
     let facts = |third: Fact, loss: Fact| {
         [
             (2, three()),
@@ -306,7 +294,7 @@ fn a_lost_disk_is_accepted_only_if_a_quorum_of_the_others_holds_its_committed_en
             (1, committed(3, 2)),
             (3, third),
             (2, loss),
-            (2, empty.clone()),
+            (2, restarts(0, id(0, 0))),
         ]
     };
     told(&facts(durable(3, 2), Fact::Damaged)).is_legal();
@@ -316,7 +304,6 @@ fn a_lost_disk_is_accepted_only_if_a_quorum_of_the_others_holds_its_committed_en
 
 #[test]
 fn a_member_that_never_was_a_voter_may_lose_its_disk() {
-    let empty = Fact::Started { term: 0, vote: None, last_log: id(0, 0), applied: 0 };
     let facts = |voters: &[u64], loss: Fact| {
         [
             (1, Fact::Membership { index: 0, voters: vec![voters.to_vec()], learners: vec![] }),
@@ -325,7 +312,7 @@ fn a_member_that_never_was_a_voter_may_lose_its_disk() {
             (4, durable(3, 7)),
             (1, committed(3, 7)),
             (4, loss),
-            (4, empty.clone()),
+            (4, restarts(0, id(0, 0))),
         ]
     };
     told(&facts(&[1, 2, 3], Fact::Damaged)).is_legal();
@@ -398,7 +385,6 @@ fn a_conflicting_log_ends_before_a_snapshot_is_installed() {
 
 /// For each guarantee that does not concern membership changes, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, HistoryBuilder)> {
-    let restart = |index| Fact::Started { term: 3, vote: None, last_log: id(3, index), applied: 0 };
     let at_risk = Fact::AtRisk { last: id(2, 5), file: "wal-1".to_owned(), from: 1_536 };
     let granted = Fact::ReadGranted { last: id(2, 5) };
     let short = Fact::Appended { from: id(1, 1), last: id(1, 5) };
@@ -433,7 +419,10 @@ pub(crate) fn falsified() -> Vec<(&'static str, HistoryBuilder)> {
             ]),
         ),
         ("DURABLE_BYTES", vec![(1, at_risk), (1, durable(2, 5))]),
-        ("COMMITTED_KEPT", vec![(2, durable(3, 9)), (1, committed(3, 7)), (2, restart(6))]),
+        (
+            "COMMITTED_KEPT",
+            vec![(2, durable(3, 9)), (1, committed(3, 7)), (2, restarts(3, id(3, 6)))],
+        ),
         ("MONOTONIC_COMMIT", vec![(1, committed(1, 4)), (1, committed(1, 3))]),
         ("MONOTONIC_APPLIED", vec![(1, applied(1, 4, 0)), (1, applied(1, 4, 0))]),
         (

@@ -7,7 +7,7 @@ use jepsen_like::observation::{Fact, Observation};
 use crate::checkers::support::builder::{HistoryBuilder, done, found, get, kv, put};
 
 fn begin() -> HistoryBuilder {
-    HistoryBuilder::default().ok(put("k", "1"), done(2)).ok(put("k", "2"), done(3)).healed()
+    HistoryBuilder::two_puts().healed()
 }
 
 fn tap(member: u64, index: u64, revision: i64, digest: u64) -> Event {
@@ -43,16 +43,10 @@ fn durability_is_inconclusive_if_faults_never_end() {
 #[test]
 fn members_with_different_states_are_reported() {
     begin().event(tap(1, 7, 3, 5)).event(tap(2, 7, 3, 5)).is_legal();
-    begin().event(tap(1, 7, 3, 5)).event(tap(2, 7, 3, 6)).breaks(
-        "convergence",
-        "SAME_STATE",
-        &["members 1 and 2", "index 7", "digest"],
-    );
-    begin().event(tap(1, 7, 3, 5)).event(tap(2, 7, 4, 5)).breaks(
-        "convergence",
-        "SAME_STATE",
-        &["revision 3 and revision 4"],
-    );
+    for (revision, digest, words) in [(3, 6, "digest"), (4, 5, "revision 3 and revision 4")] {
+        let told = begin().event(tap(1, 7, 3, 5)).event(tap(2, 7, revision, digest));
+        told.breaks("convergence", "SAME_STATE", &["members 1 and 2", "index 7", words]);
+    }
 }
 
 #[test]

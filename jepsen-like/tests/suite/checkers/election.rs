@@ -1,65 +1,18 @@
 //! Tests the checker for clients that observe elections (contract G92).
 
-use jepsen_like::checker::{Options, check};
-use jepsen_like::history::{
-    Applied, Blob, DeleteRangeRequest, Event, Header, History, LeaderLine, LeaseId, LockRequest,
-    LockResponse, Micros, OpId, PutRequest, Request, RequestOp, Response, TxnRequest, WatchId,
-    lock_key,
-};
+use jepsen_like::history::{Blob, Event, History, LeaderLine, LeaseId, WatchId, lock_key};
 
-/// A history of candidates that campaign and resign, and of clients that observe them. Each step takes 100
-/// microseconds.
-struct Tale {
-    history: History,
-    time: Micros,
-    op: OpId,
-    revision: i64,
-}
-
-fn name() -> Blob {
-    Blob::from("e")
-}
+use crate::checkers::lock::Tale;
+use crate::checkers::support::builder::{delete_from, put, txn};
 
 impl Tale {
-    fn new() -> Self {
-        Self { history: History::default(), time: 0, op: 0, revision: 1 }
-    }
-
-    /// Adds a request that creates a revision. If `response` returns `None`, the request stays pending.
-    fn done(&mut self, request: Request, response: impl FnOnce(Header) -> Option<Response>) {
-        self.time += 100;
-        self.op += 1;
-        self.revision += 1;
-        let (time, op, revision) = (self.time, self.op, self.revision);
-        self.history.push(Event::Invoke { time, op, client: op, member: 1, request });
-        let index = op;
-        let applied = Applied {
-            time: time + 1,
-            member: 1,
-            index,
-            term: 1,
-            revision,
-            digest: 0,
-            op: Some(op),
-        };
-        self.history.push(Event::Applied(applied));
-        if let Some(response) = response(Header { revision, ..Header::default() }) {
-            self.history.push(Event::Ok { time: time + 2, op, response });
-        }
-    }
-
+    /// Adds a campaign, and returns the revision of its key.
     fn enters(&mut self, lease: LeaseId, is_elected: bool) -> i64 {
-        let request = Request::Lock(LockRequest::Lock { name: name(), lease });
-        self.done(request, |header| {
-            let key = lock_key(&name(), lease);
-            is_elected.then_some(Response::Lock(LockResponse::Lock { header, key }))
-        });
+        let op = self.wants(lease);
+        if is_elected {
+            self.owns(op, lease);
+        }
         self.revision
-    }
-
-    fn leaves(&mut self, lease: LeaseId) {
-        let request = Request::Lock(LockRequest::Unlock { key: lock_key(&name(), lease) });
-        self.done(request, |header| Some(Response::Lock(LockResponse::Unlock { header })));
     }
 
     fn told(&mut self, stream: WatchId, lease: LeaseId, revision: i64, value: &str) {
@@ -68,28 +21,23 @@ impl Tale {
             time: self.time,
             stream,
             member: 1,
-            election: name(),
-            key: lock_key(&name(), lease),
+            election: self.name.clone(),
+            key: lock_key(&self.name, lease),
             create_revision: revision,
             mod_revision: revision,
             value: Blob::from(value),
         }));
     }
-
-    fn guarantees(&self) -> Vec<&'static str> {
-        let report = check(&self.history, &Options::default());
-        report.violations().map(|violation| violation.guarantee).collect()
-    }
 }
 
 /// Two candidates lead one after the other, and a third gives up before it is elected.
 fn example() -> (Tale, [i64; 3]) {
-    let mut tale = Tale::new();
+    let mut tale = Tale::new("e");
     let first = tale.enters(0x1, true);
     let second = tale.enters(0x2, false);
     let third = tale.enters(0x3, false);
-    tale.leaves(0x3);
-    tale.leaves(0x1);
+    tale.gives_back(0x3);
+    tale.gives_back(0x1);
     (tale, [first, second, third])
 }
 
@@ -115,12 +63,10 @@ fn an_earlier_or_repeated_leader_is_reported() {
 #[test]
 fn the_keys_of_one_transaction_lead_in_key_order() {
     for (order, is_reported) in [([0x1, 0x2], false), ([0x2, 0x1], true)] {
-        let mut tale = Tale::new();
-        let put = |lease| PutRequest { key: lock_key(&name(), lease), ..Default::default() };
-        let success = [0x1, 0x2].map(put).map(RequestOp::Put).to_vec();
-        tale.done(Request::Txn(TxnRequest { success, ..Default::default() }), |_| None);
+        let mut tale = Tale::new("e");
+        tale.call(txn([put("e/1", ""), put("e/2", "")]));
         let created = tale.revision;
-        tale.leaves(0x1);
+        tale.gives_back(0x1);
         order.into_iter().for_each(|lease| tale.told(1, lease, created, ""));
         assert_eq!(tale.guarantees(), if is_reported { &["ORDER"][..] } else { &[] });
     }
@@ -129,13 +75,9 @@ fn the_keys_of_one_transaction_lead_in_key_order() {
 #[test]
 fn only_a_leader_proclaims_a_value_that_its_transaction_deletes() {
     for (leads, expected) in [(true, &[][..]), (false, &["NEVER_LED"])] {
-        let (mut tale, key) = (Tale::new(), lock_key(&name(), 0x1));
+        let mut tale = Tale::new("e");
         let created = if leads { tale.enters(0x1, true) } else { tale.revision + 1 };
-        let put = RequestOp::Put(PutRequest { key: key.clone(), ..Default::default() });
-        // The check for duplicate keys misses a range without an end.
-        let delete = DeleteRangeRequest { key, range_end: "\0".into(), prev_kv: false };
-        let success = vec![put, RequestOp::DeleteRange(delete)];
-        tale.done(Request::Txn(TxnRequest { success, ..Default::default() }), |_| None);
+        tale.call(txn([put("e/1", ""), delete_from("e/1")]));
         tale.told(1, 0x1, tale.revision, "");
         let Some(Event::Leader(line)) = tale.history.events.last_mut() else { unreachable!() };
         line.create_revision = created;

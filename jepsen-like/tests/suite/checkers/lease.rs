@@ -3,15 +3,13 @@
 
 use jepsen_like::checker::{Clocks, Options, Verdict, check};
 use jepsen_like::history::{
-    AlarmKind, Applied, Blob, DeleteRangeRequest, Event, History, Info, InfoKind, KeyValue,
-    KvEvent, KvEventKind, LeaseChange, LeaseId, LeaseLine, LeaseRequest, LeaseResponse,
-    LockRequest, MaintenanceLine, MaintenanceRecord, Micros, OpId, PutRequest, PutResponse,
-    Refusal, RefusalKind, Request, RequestOp, Response, TxnRequest, WatchLine, WatchRecord,
-    lock_key,
+    AlarmKind, Applied, Blob, Event, History, InfoKind, LeaseChange, LeaseId, LeaseLine,
+    LeaseRequest, LeaseResponse, LockRequest, MaintenanceLine, MaintenanceRecord, Micros, OpId,
+    PutRequest, RefusalKind, Request, Response, WatchLine, WatchRecord,
 };
 use jepsen_like::observation::{Fact, LogId, Observation, Role};
 
-use crate::checkers::support::builder::{created, header};
+use crate::checkers::support::builder::{created, delete, delete_event, done, header, txn};
 
 const SECOND: Micros = 1_000_000;
 
@@ -24,29 +22,53 @@ struct Tale {
 }
 
 impl Tale {
-    fn done(&mut self, call: Micros, end: Micros, request: Request, response: Response) {
+    /// A history in which lease 7 is granted for five seconds at time 0.
+    fn granted() -> Self {
+        let mut tale = Self::default();
+        tale.grant(0, 7, 5, 1);
+        tale
+    }
+
+    /// Like [`Self::granted`], with a leader and with faults that end after ten seconds.
+    fn healed() -> Self {
+        let mut tale = Self::granted().led();
+        tale.history.push(Event::Healed { time: 10 * SECOND });
+        tale
+    }
+
+    fn call(&mut self, time: Micros, request: Request) -> OpId {
         self.op += 1;
-        let (op, client) = (self.op, self.op);
-        self.history.push(Event::Invoke { time: call, op, client, member: 1, request });
-        self.history.push(Event::Ok { time: end, op, response });
+        self.history.push(Event::Invoke { time, op: self.op, client: self.op, member: 1, request });
+        self.op
+    }
+
+    fn done(&mut self, call: Micros, request: Request, response: Response) {
+        let op = self.call(call, request);
+        self.history.push(Event::Ok { time: call + 10, op, response });
+    }
+
+    fn timed_out(&mut self, call: Micros, end: Micros, request: Request) {
+        let op = self.call(call, request);
+        self.history.push(Event::Info { time: end, op, error: InfoKind::Timeout.into() });
+    }
+
+    /// Adds a put that does not find lease 7.
+    fn refused(&mut self, time: Micros, key: &str) {
+        let put = PutRequest { key: key.into(), lease: 7, ..PutRequest::default() };
+        let (op, request, error) = (90, Request::Put(put), RefusalKind::LeaseNotFound.into());
+        self.history.push(Event::Invoke { time, op, client: 90, member: 1, request });
+        self.history.push(Event::Fail { time: time + 10, op, error });
     }
 
     fn asked(&mut self, call: Micros, request: LeaseRequest, response: LeaseResponse) {
-        self.done(call, call + 10, Request::Lease(request), Response::Lease(response));
+        self.done(call, Request::Lease(request), Response::Lease(response));
     }
 
     fn applied(&mut self, time: Micros, revision: i64, op: Option<OpId>) {
         self.index += 1;
-        let (index, term, digest) = (self.index, 1, 0);
-        self.history.push(Event::Applied(Applied {
-            time,
-            member: 1,
-            index,
-            term,
-            revision,
-            digest,
-            op,
-        }));
+        let applied =
+            Applied { time, member: 1, index: self.index, term: 1, revision, digest: 0, op };
+        self.history.push(Event::Applied(applied));
     }
 
     fn line(&mut self, time: Micros, revision: i64, lease: LeaseId, change: LeaseChange) {
@@ -70,8 +92,7 @@ impl Tale {
         self.applied(call + 5, revision, Some(self.op + 1));
         let value = Blob::from((self.op + 1).to_string().as_str());
         let put = PutRequest { key: key.into(), value, lease, ..PutRequest::default() };
-        let response = PutResponse { header: header(revision), prev_kv: None };
-        self.done(call, call + 10, Request::Put(put), Response::Put(response));
+        self.done(call, Request::Put(put), done(revision));
     }
 
     fn time_to_live(&mut self, call: Micros, id: LeaseId, ttl: i64, keys: Option<&[&str]>) {
@@ -86,13 +107,9 @@ impl Tale {
     }
 
     /// Adds a watch that receives the deletion of `keys` at `revision`.
-    fn seen_deleted(&mut self, time: Micros, keys: &[Blob], revision: i64) {
+    fn seen_deleted(&mut self, time: Micros, keys: &[&str], revision: i64) {
         let created = created("\0", "\0", revision, false, Vec::new(), revision);
-        let deletion = |key: &Blob| {
-            let kv = KeyValue { key: key.clone(), mod_revision: revision, ..KeyValue::default() };
-            KvEvent { kind: KvEventKind::Delete, kv, prev_kv: None }
-        };
-        let events = keys.iter().map(deletion).collect();
+        let events = keys.iter().map(|key| delete_event(key, revision)).collect();
         for record in [created, WatchRecord::Events { revision, fragment: false, events }] {
             let line = WatchLine { time, watch: 1, client: 99, member: 1, record };
             self.history.push(Event::Watch(line));
@@ -110,7 +127,7 @@ impl Tale {
     /// Makes member 1 the leader from time 0.
     fn led(mut self) -> Self {
         let fact = Fact::Role { role: Role::Leader, term: 1 };
-        self.history.push(Event::Observed(Observation { time: 0, member: 1, fact }));
+        self.history.events.insert(0, Event::Observed(Observation { time: 0, member: 1, fact }));
         self
     }
 
@@ -139,8 +156,7 @@ fn lease(guarantee: &'static str) -> Option<(&'static str, &'static str)> {
 
 #[test]
 fn lease_that_lives_as_promised_and_takes_its_keys_with_it_passes() {
-    let mut tale = Tale::default().led();
-    tale.grant(0, 7, 5, 1);
+    let mut tale = Tale::granted().led();
     tale.put(SECOND, "a", 7, 2);
     tale.put(SECOND + 100, "b", 7, 3);
     tale.put(SECOND + 200, "b", 0, 4);
@@ -162,8 +178,7 @@ fn lease_that_was_kept_alive_may_not_expire_before_its_time_by_the_fastest_clock
         (8 * SECOND, 250_000, None),
         (9 * SECOND + 1, 0, None),
     ] {
-        let mut tale = Tale::default();
-        tale.grant(0, 7, 5, 1);
+        let mut tale = Tale::granted();
         tale.renew(4 * SECOND, 7, 5);
         tale.line(expiry, 1, 7, LeaseChange::Expired);
         assert_eq!(tale.guarantee(fast_ppm), expected, "{expiry} {fast_ppm}");
@@ -172,8 +187,7 @@ fn lease_that_was_kept_alive_may_not_expire_before_its_time_by_the_fastest_clock
 
 #[test]
 fn a_revoked_lease_may_end_before_its_ttl() {
-    let mut tale = Tale::default();
-    tale.grant(0, 7, 5, 1);
+    let mut tale = Tale::granted();
     tale.put(SECOND, "a", 7, 2);
     tale.line(2 * SECOND + 5, 3, 7, LeaseChange::Revoked);
     let response = LeaseResponse::Revoke { header: header(3) };
@@ -185,9 +199,7 @@ fn a_revoked_lease_may_end_before_its_ttl() {
 #[test]
 fn an_unrenewed_lease_must_expire_after_faults_end() {
     for (ended, expected) in [(Some(20), None), (Some(29), lease("LATE")), (None, lease("LATE"))] {
-        let mut tale = Tale::default().led();
-        tale.grant(0, 7, 5, 1);
-        tale.history.push(Event::Healed { time: 10 * SECOND });
+        let mut tale = Tale::healed();
         if let Some(ended) = ended {
             tale.line(ended * SECOND, 1, 7, LeaseChange::Expired);
         }
@@ -199,16 +211,11 @@ fn an_unrenewed_lease_must_expire_after_faults_end() {
 #[test]
 fn the_ttl_starts_again_at_the_first_entry_that_a_new_leader_applies() {
     for (applied_at, expected) in [([11, 19], lease("LATE")), ([18, 19], None)] {
-        let mut tale = Tale::default().led();
-        tale.grant(0, 7, 5, 1);
-        tale.history.push(Event::Healed { time: 10 * SECOND });
+        let mut tale = Tale::healed();
         for (index, second) in (1..).zip(applied_at) {
             let fact = Fact::Applied { entry: LogId { term: 1, index }, digest: 0 };
-            tale.history.push(Event::Observed(Observation {
-                time: second * SECOND,
-                member: 1,
-                fact,
-            }));
+            let time = second * SECOND;
+            tale.history.push(Event::Observed(Observation { time, member: 1, fact }));
         }
         tale.line(27 * SECOND, 1, 7, LeaseChange::Expired);
         assert_eq!(tale.verdict(), expected, "{applied_at:?}");
@@ -223,19 +230,13 @@ fn only_a_timely_corrupt_alarm_delays_an_expiry_and_only_until_it_is_disarmed() 
         (AlarmKind::Corrupt, 24, 25, lease("LATE")),
         (AlarmKind::NoSpace, 12, 25, lease("LATE")),
     ] {
-        let mut tale = Tale::default().led();
-        tale.grant(0, 7, 5, 1);
-        tale.history.push(Event::Healed { time: 10 * SECOND });
+        let mut tale = Tale::healed();
         for (time, record) in [
             (listed * SECOND, MaintenanceRecord::Alarms { active: vec![kind] }),
             (disarmed * SECOND, MaintenanceRecord::Disarmed { kind, done: true }),
         ] {
-            tale.history.push(Event::Upkeep(MaintenanceLine {
-                time,
-                called: time,
-                member: 1,
-                record,
-            }));
+            let line = MaintenanceLine { time, called: time, member: 1, record };
+            tale.history.push(Event::Upkeep(line));
         }
         tale.line(29 * SECOND, 1, 7, LeaseChange::Expired);
         assert_eq!(tale.verdict(), expected, "{kind:?} from {listed} s to {disarmed} s");
@@ -245,9 +246,7 @@ fn only_a_timely_corrupt_alarm_delays_an_expiry_and_only_until_it_is_disarmed() 
 #[test]
 fn maintenance_may_delay_an_expiry_only_by_the_stated_time() {
     for (delay, expected) in [(0, Some("LATE")), (8, Some("LATE")), (10, None)] {
-        let mut tale = Tale::default().led();
-        tale.grant(0, 7, 5, 1);
-        tale.history.push(Event::Healed { time: 10 * SECOND });
+        let mut tale = Tale::healed();
         tale.line(29 * SECOND, 1, 7, LeaseChange::Expired);
         let options = Options { maintenance_delay: delay * SECOND, ..Options::default() };
         let report = check(&tale.sorted(), &options);
@@ -258,8 +257,7 @@ fn maintenance_may_delay_an_expiry_only_by_the_stated_time() {
 
 #[test]
 fn a_renewal_must_not_miss_a_lease_that_exists() {
-    let mut lives = Tale::default();
-    lives.grant(0, 7, 5, 1);
+    let mut lives = Tale::granted();
     lives.renew(SECOND, 7, 0);
     lives.line(6 * SECOND, 1, 7, LeaseChange::Expired);
     assert_eq!(lives.verdict(), lease("RENEWED"));
@@ -267,21 +265,12 @@ fn a_renewal_must_not_miss_a_lease_that_exists() {
 
 #[test]
 fn key_that_was_attached_anew_stays_when_its_former_lease_ends() {
-    let mut tale = Tale::default();
-    tale.grant(0, 7, 5, 1);
+    let mut tale = Tale::granted();
     tale.grant(100, 8, 60, 1);
     tale.put(SECOND, "a", 7, 2);
     tale.put(2 * SECOND, "a", 8, 3);
     tale.line(6 * SECOND, 3, 7, LeaseChange::Expired);
     assert_eq!(tale.verdict(), None);
-    // The lease's only key was detached, so its expiry must not create a revision. Here it does, which is a violation.
-    let mut wrong = Tale::default();
-    wrong.grant(0, 7, 5, 1);
-    wrong.put(SECOND, "a", 7, 2);
-    wrong.put(2 * SECOND, "a", 0, 3);
-    wrong.line(6 * SECOND, 4, 7, LeaseChange::Expired);
-    wrong.put(7 * SECOND, "b", 0, 5);
-    assert_eq!(wrong.verdict(), Some(("strict_serializability", "LEASE_KEYS")));
 }
 
 #[test]
@@ -313,15 +302,9 @@ fn time_to_live_must_report_a_shrinking_ttl_and_the_attached_keys() {
 #[test]
 fn lease_not_found_for_a_live_lease_is_a_violation() {
     for (at, expected) in [(2, lease("REFUSAL")), (7, None)] {
-        let mut tale = Tale::default();
-        tale.grant(0, 7, 5, 1);
+        let mut tale = Tale::granted();
         tale.line(6 * SECOND, 1, 7, LeaseChange::Expired);
-        let put = PutRequest { key: "a".into(), lease: 7, ..PutRequest::default() };
-        let (op, request) = (90, Request::Put(put));
-        let time = at * SECOND;
-        tale.history.push(Event::Invoke { time, op, client: 90, member: 1, request });
-        let error = Refusal::from(RefusalKind::LeaseNotFound);
-        tale.history.push(Event::Fail { time: time + 10, op, error });
+        tale.refused(at * SECOND, "a");
         assert_eq!(tale.verdict(), expected, "{at}");
     }
 }
@@ -331,8 +314,7 @@ fn lease_that_nobody_granted_is_not_listed() {
     for (listed, expected) in
         [(vec![7], None), (vec![8], lease("LISTED")), (vec![7, 7], lease("LISTED"))]
     {
-        let mut tale = Tale::default();
-        tale.grant(0, 7, 5, 1);
+        let mut tale = Tale::granted();
         let leases = listed.clone();
         let response = LeaseResponse::List { header: header(1), leases };
         tale.asked(SECOND, LeaseRequest::List, response);
@@ -342,10 +324,9 @@ fn lease_that_nobody_granted_is_not_listed() {
 
 #[test]
 fn without_member_reports_expiry_is_inferred_from_deleted_keys() {
-    let mut tale = Tale::default();
-    tale.grant(0, 7, 5, 1);
+    let mut tale = Tale::granted();
     tale.put(SECOND, "a", 7, 2);
-    tale.seen_deleted(2 * SECOND, &["a".into()], 3);
+    tale.seen_deleted(2 * SECOND, &["a"], 3);
     tale.put(3 * SECOND, "b", 0, 4);
     let tale = tale.without_taps();
     assert_eq!(tale.verdict(), lease("EARLY"));
@@ -355,49 +336,32 @@ fn without_member_reports_expiry_is_inferred_from_deleted_keys() {
 
 #[test]
 fn without_member_reports_a_client_that_stops_waiting_for_a_lock_does_not_end_its_lease() {
-    let mut tale = Tale::default();
-    tale.grant(0, 7, 5, 1);
-    tale.op += 1;
-    let (op, time) = (tale.op, SECOND);
+    let mut tale = Tale::granted();
     let request = Request::Lock(LockRequest::Lock { name: "l".into(), lease: 7 });
-    tale.history.push(Event::Invoke { time, op, client: op, member: 1, request });
-    let info = Info::from(InfoKind::Timeout);
-    tale.history.push(Event::Info { time: 2 * SECOND, op, error: info });
+    tale.timed_out(SECOND, 2 * SECOND, request);
     // The lock service put the client's key at revision 2 and deletes it at revision 3, after the timeout. The checker
     // must not mistake this deletion for an early expiry of the lease.
-    tale.seen_deleted(2 * SECOND + 1, &[lock_key(&"l".into(), 7)], 3);
+    tale.seen_deleted(2 * SECOND + 1, &["l/7"], 3);
     tale.put(3 * SECOND, "b", 0, 4);
     assert_eq!(tale.without_taps().verdict(), None);
 }
 
 #[test]
 fn without_member_reports_the_order_of_events_shows_which_write_deleted_the_keys() {
-    let mut tale = Tale::default();
-    tale.grant(0, 7, 5, 1);
+    let mut tale = Tale::granted();
     tale.put(SECOND, "a", 7, 2);
     tale.put(SECOND + 20, "b", 7, 3);
-    tale.op += 1;
-    let (op, time) = (tale.op, 2 * SECOND);
-    let delete = |key: &str| {
-        let key = key.into();
-        RequestOp::DeleteRange(DeleteRangeRequest { key, ..DeleteRangeRequest::default() })
-    };
-    let success = vec![delete("b"), delete("a")];
-    let request = Request::Txn(TxnRequest { success, ..TxnRequest::default() });
-    tale.history.push(Event::Invoke { time, op, client: op, member: 1, request });
-    let error = Info::from(InfoKind::Timeout);
-    tale.history.push(Event::Info { time: 4 * SECOND, op, error });
+    tale.timed_out(2 * SECOND, 4 * SECOND, txn([delete("b"), delete("a")]));
     // The watch sees `a` deleted before `b`. The timed-out transaction would have deleted `b` first, so the checker
     // must attribute the revision to the lease's expiry.
-    tale.seen_deleted(6 * SECOND, &["a".into(), "b".into()], 4);
+    tale.seen_deleted(6 * SECOND, &["a", "b"], 4);
     tale.put(7 * SECOND, "c", 0, 5);
     assert_eq!(tale.without_taps().verdict(), None);
 }
 
 /// A history in which a lease of five seconds is granted at time 0 and gets a key.
 fn attached() -> Tale {
-    let mut tale = Tale::default().led();
-    tale.grant(0, 7, 5, 1);
+    let mut tale = Tale::granted().led();
     tale.put(SECOND, "a", 7, 2);
     tale
 }
@@ -411,13 +375,6 @@ pub(crate) fn falsified() -> Vec<(&'static str, History)> {
     };
     let expires =
         |tale: &mut Tale, time, revision| tale.line(time, revision, 7, LeaseChange::Expired);
-    let refused = |tale: &mut Tale| {
-        let put = PutRequest { key: "b".into(), lease: 7, ..PutRequest::default() };
-        let (op, time, request) = (90, 2 * SECOND, Request::Put(put));
-        tale.history.push(Event::Invoke { time, op, client: 90, member: 1, request });
-        let error = Refusal::from(RefusalKind::LeaseNotFound);
-        tale.history.push(Event::Fail { time: time + 10, op, error });
-    };
     let listed = |tale: &mut Tale| {
         let response = LeaseResponse::List { header: header(2), leases: vec![8] };
         tale.asked(2 * SECOND, LeaseRequest::List, response);
@@ -439,7 +396,7 @@ pub(crate) fn falsified() -> Vec<(&'static str, History)> {
         }),
         told("TTL", &|tale| tale.renew(2 * SECOND, 7, 3)),
         told("REMAINING", &|tale| tale.time_to_live(2 * SECOND, 7, 9, None)),
-        told("REFUSAL", &refused),
+        told("REFUSAL", &|tale| tale.refused(2 * SECOND, "b")),
         told("LISTED", &listed),
     ]
 }

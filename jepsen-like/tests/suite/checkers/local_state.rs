@@ -1,24 +1,15 @@
 //! Tests the checker that compares responses and snapshots with the member's applied state.
 
 use jepsen_like::checker::Verdict;
-use jepsen_like::history::{
-    Applied, Event, MaintenanceLine, MaintenanceRecord, RangeRequest, RefusalKind, Request,
-};
-use jepsen_like::observation::{Fact, Observation};
+use jepsen_like::history::{Applied, Event, MaintenanceRecord, RangeRequest, RefusalKind, Request};
+use jepsen_like::observation::Fact;
 
 use crate::checkers::support::builder::{HistoryBuilder, compact, compacted, done, found, kv, put};
 
 fn applied(mut example: HistoryBuilder, revision: i64) -> HistoryBuilder {
     let (time, index) = (example.tick(), revision.unsigned_abs());
-    example.event(Event::Applied(Applied {
-        time,
-        member: 1,
-        index,
-        term: 1,
-        revision,
-        digest: index,
-        op: None,
-    }))
+    let tap = Applied { time, member: 1, index, term: 1, revision, digest: index, op: None };
+    example.event(Event::Applied(tap))
 }
 
 /// A put that the member applies and then acknowledges.
@@ -30,22 +21,16 @@ fn written(mut example: HistoryBuilder, value: &str, revision: i64) -> HistoryBu
 }
 
 fn local_read(revision: i64) -> Request {
-    Request::Range(RangeRequest {
-        key: "k".into(),
-        revision,
-        serializable: true,
-        ..RangeRequest::default()
-    })
+    let key = "k".into();
+    Request::Range(RangeRequest { key, revision, serializable: true, ..RangeRequest::default() })
 }
 
 fn first_write() -> HistoryBuilder {
     written(HistoryBuilder::default(), "1", 2)
 }
 
-fn snapshot_of_first_write(mut example: HistoryBuilder) -> HistoryBuilder {
-    let (called, time) = (example.tick(), example.tick());
-    let record = MaintenanceRecord::Snapshot { revision: 2, kvs: vec![kv("k", "1", [2, 2, 1])] };
-    example.event(Event::Upkeep(MaintenanceLine { time, called, member: 1, record }))
+fn snapshot_of_first_write(example: HistoryBuilder) -> HistoryBuilder {
+    example.upkeep(MaintenanceRecord::Snapshot { revision: 2, kvs: vec![kv("k", "1", [2, 2, 1])] })
 }
 
 #[test]
@@ -56,9 +41,7 @@ fn a_snapshot_may_lack_a_write_that_the_member_has_lost_in_a_restart() {
 
 #[test]
 fn a_new_member_may_answer_at_the_address_of_a_stopped_one() {
-    let mut example = first_write();
-    let stop = Observation { time: example.tick(), member: 1, fact: Fact::Stopped };
-    let report = example.event(Event::Observed(stop)).ok(put("k", "2"), done(3)).check();
+    let report = first_write().observed(Fact::Stopped).ok(put("k", "2"), done(3)).check();
     assert_eq!(report.verdict("local_state"), Some(&Verdict::Pass));
 }
 
@@ -70,9 +53,7 @@ fn a_local_read_must_respect_the_compaction_of_its_member_until_a_restart() {
         report.verdict("local_state").unwrap().violation().map(|violation| violation.guarantee)
     };
     assert_eq!(read(compacted()), Some("LOCAL_READ"));
-    let mut example = compacted();
-    let stop = Observation { time: example.tick(), member: 1, fact: Fact::Stopped };
-    assert_eq!(read(applied(example.event(Event::Observed(stop)), 3)), None);
+    assert_eq!(read(applied(compacted().observed(Fact::Stopped), 3)), None);
 }
 
 #[test]

@@ -3,36 +3,36 @@
 use jepsen_like::checker::{Options, check};
 use jepsen_like::history::{
     Applied, Blob, Compare, CompareResult, CompareTarget, Event, History, LeaseChange, LeaseId,
-    LeaseLine, LockRequest, LockResponse, Micros, OpId, PutRequest, PutResponse, Request,
-    RequestOp, Response, ResponseOp, TxnRequest, TxnResponse, lock_key,
+    LeaseLine, LockRequest, LockResponse, Micros, OpId, PutRequest, Request, RequestOp, Response,
+    TxnRequest, lock_key,
 };
 
-use crate::checkers::support::builder::header;
+use crate::checkers::support::builder::{done, header, txn_done};
 
-/// A history in which members report the entries that they apply. Each step takes 100 microseconds.
+/// A history of one lock or election, in which members report the entries that they apply. Each step takes 100
+/// microseconds.
 #[derive(Default)]
-struct Tale {
-    history: History,
-    time: Micros,
+pub(super) struct Tale {
+    pub(super) name: Blob,
+    pub(super) history: History,
+    pub(super) time: Micros,
+    pub(super) revision: i64,
     op: OpId,
     index: u64,
-    revision: i64,
-}
-
-fn name() -> Blob {
-    Blob::from("l")
 }
 
 impl Tale {
-    fn new() -> Self {
-        Self { revision: 1, ..Self::default() }
+    pub(super) fn new(name: &str) -> Self {
+        Self { name: name.into(), revision: 1, ..Self::default() }
     }
 
-    fn call(&mut self, request: Request) -> OpId {
+    /// Adds a pending request, and the revision that it creates.
+    pub(super) fn call(&mut self, request: Request) -> OpId {
         self.time += 100;
         self.op += 1;
         let (time, op) = (self.time, self.op);
         self.history.push(Event::Invoke { time, op, client: op, member: 1, request });
+        self.made(Some(op));
         op
     }
 
@@ -51,27 +51,24 @@ impl Tale {
     }
 
     /// Adds a pending lock request, and the revision at which the lock service puts the client's key.
-    fn wants(&mut self, lease: LeaseId) -> OpId {
-        let op = self.call(Request::Lock(LockRequest::Lock { name: name(), lease }));
-        self.made(Some(op));
-        op
+    pub(super) fn wants(&mut self, lease: LeaseId) -> OpId {
+        self.call(Request::Lock(LockRequest::Lock { name: self.name.clone(), lease }))
     }
 
     /// Adds the response that grants the lock, at the current revision.
-    fn owns(&mut self, op: OpId, lease: LeaseId) {
+    pub(super) fn owns(&mut self, op: OpId, lease: LeaseId) {
         self.owned_at(self.revision, op, lease);
     }
 
     /// Adds the response that grants the lock, with `revision` in its header.
     fn owned_at(&mut self, revision: i64, op: OpId, lease: LeaseId) {
-        let (header, key) = (header(revision), lock_key(&name(), lease));
+        let (header, key) = (header(revision), lock_key(&self.name, lease));
         self.answer(op, Response::Lock(LockResponse::Lock { header, key }));
     }
 
-    fn gives_back(&mut self, lease: LeaseId) {
-        let key = lock_key(&name(), lease);
+    pub(super) fn gives_back(&mut self, lease: LeaseId) {
+        let key = lock_key(&self.name, lease);
         let op = self.call(Request::Lock(LockRequest::Unlock { key }));
-        self.made(Some(op));
         let header = header(self.revision);
         self.answer(op, Response::Lock(LockResponse::Unlock { header }));
     }
@@ -89,7 +86,7 @@ impl Tale {
         let put = PutRequest { key: "guarded".into(), value, ..PutRequest::default() };
         let op = self.call(Request::Txn(TxnRequest {
             compare: vec![Compare {
-                key: lock_key(&name(), lease),
+                key: lock_key(&self.name, lease),
                 range_end: Blob::default(),
                 result: CompareResult::Equal,
                 target: CompareTarget::Create(token),
@@ -97,25 +94,27 @@ impl Tale {
             success: vec![RequestOp::Put(put)],
             failure: Vec::new(),
         }));
-        self.made(Some(op));
-        let header = header(self.revision);
-        let put = PutResponse { header, prev_kv: None };
-        let responses = vec![ResponseOp::Put(put)];
-        self.answer(op, Response::Txn(TxnResponse { header, succeeded: true, responses }));
+        self.answer(op, txn_done(self.revision, true, vec![done(self.revision)]));
     }
 
-    fn guarantees(&self) -> Vec<&'static str> {
+    pub(super) fn guarantees(&self) -> Vec<&'static str> {
         let report = check(&self.history, &Options::default());
         report.violations().map(|violation| violation.guarantee).collect()
     }
 }
 
-#[test]
-fn lock_goes_from_one_owner_to_the_next() {
-    let mut tale = Tale::new();
+/// Lease 7 owns the lock. The returned request of lease 8 waits for it.
+fn contended() -> (Tale, OpId) {
+    let mut tale = Tale::new("l");
     let first = tale.wants(7);
     tale.owns(first, 7);
     let second = tale.wants(8);
+    (tale, second)
+}
+
+#[test]
+fn lock_goes_from_one_owner_to_the_next() {
+    let (mut tale, second) = contended();
     tale.writes(7, 2);
     tale.gives_back(7);
     tale.owns(second, 8);
@@ -125,10 +124,7 @@ fn lock_goes_from_one_owner_to_the_next() {
 
 #[test]
 fn lease_expiry_releases_the_lock() {
-    let mut tale = Tale::new();
-    let first = tale.wants(7);
-    tale.owns(first, 7);
-    let second = tale.wants(8);
+    let (mut tale, second) = contended();
     tale.expires(7);
     tale.owns(second, 8);
     tale.writes(8, 3);
@@ -138,7 +134,7 @@ fn lease_expiry_releases_the_lock() {
 /// The response that grants a lock may arrive after the lease has expired and another client has acquired the lock.
 #[test]
 fn a_delayed_lock_response_is_checked_at_its_header_revision() {
-    let mut tale = Tale::new();
+    let mut tale = Tale::new("l");
     let first = tale.wants(7);
     let at = tale.revision;
     let second = tale.wants(8);
@@ -150,10 +146,7 @@ fn a_delayed_lock_response_is_checked_at_its_header_revision() {
 
 #[test]
 fn granting_a_held_lock_is_a_violation() {
-    let mut tale = Tale::new();
-    let first = tale.wants(7);
-    tale.owns(first, 7);
-    let second = tale.wants(8);
+    let (mut tale, second) = contended();
     tale.owns(second, 8);
     let found = tale.guarantees();
     assert!(found.contains(&"ANSWER"), "the key is not the oldest: {found:?}");
@@ -162,10 +155,7 @@ fn granting_a_held_lock_is_a_violation() {
 
 #[test]
 fn an_abandoned_lock_request_may_delete_its_key() {
-    let mut tale = Tale::new();
-    let first = tale.wants(7);
-    tale.owns(first, 7);
-    let second = tale.wants(8);
+    let (mut tale, second) = contended();
     tale.made(Some(second));
     tale.gives_back(7);
     assert_eq!(tale.guarantees(), [""; 0]);
@@ -173,15 +163,9 @@ fn an_abandoned_lock_request_may_delete_its_key() {
 
 /// For each guarantee, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, History)> {
-    let mut two_owners = Tale::new();
-    let first = two_owners.wants(7);
-    two_owners.owns(first, 7);
-    let second = two_owners.wants(8);
+    let (mut two_owners, second) = contended();
     two_owners.owns(second, 8);
-    let mut old_token = Tale::new();
-    let first = old_token.wants(7);
-    old_token.owns(first, 7);
-    let second = old_token.wants(8);
+    let (mut old_token, second) = contended();
     old_token.gives_back(7);
     old_token.owns(second, 8);
     old_token.writes(8, 3);

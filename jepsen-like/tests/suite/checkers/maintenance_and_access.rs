@@ -1,24 +1,14 @@
 //! Tests the checkers for hashes, snapshots, alarms and access control.
 
 use jepsen_like::history::{
-    AccessLine, AccessRecord, AlarmKind, Event, History, KeyValue, MaintenanceLine,
-    MaintenanceRecord, Micros, Refusal, RefusalKind,
+    AccessLine, AccessRecord, AlarmKind, Event, History, KeyValue, MaintenanceRecord, Micros,
+    Refusal, RefusalKind,
 };
 
 use crate::checkers::support::builder::{HistoryBuilder, delete, done, kv, put};
 
-fn asked(example: HistoryBuilder, record: MaintenanceRecord) -> HistoryBuilder {
-    let mut example = example;
-    let (called, time) = (example.tick(), example.tick());
-    example.event(Event::Upkeep(MaintenanceLine { time, called, member: 1, record }))
-}
-
-fn begin() -> HistoryBuilder {
-    HistoryBuilder::default().ok(put("k", "1"), done(2)).ok(put("k", "2"), done(3))
-}
-
 fn snapshot(revision: i64, kvs: Vec<KeyValue>) -> HistoryBuilder {
-    asked(begin(), MaintenanceRecord::Snapshot { revision, kvs })
+    HistoryBuilder::two_puts().upkeep(MaintenanceRecord::Snapshot { revision, kvs })
 }
 
 #[test]
@@ -34,7 +24,7 @@ fn a_snapshot_holds_what_was_committed_at_its_revision() {
 /// A history with two different hashes for the same revision.
 pub(crate) fn hashes() -> HistoryBuilder {
     let hash = |hash| MaintenanceRecord::Hash { revision: 3, compacted: -1, hash };
-    asked(asked(begin(), hash(6)), hash(7))
+    HistoryBuilder::two_puts().upkeep(hash(6)).upkeep(hash(7))
 }
 
 /// A history in which a snapshot claims the newest revision but contains an older state.
@@ -45,10 +35,10 @@ pub(crate) fn snapshots() -> HistoryBuilder {
 /// For each alarm guarantee, a history that violates it.
 pub(crate) fn alarms() -> Vec<(&'static str, HistoryBuilder)> {
     let active = MaintenanceRecord::Alarms { active: vec![AlarmKind::NoSpace] };
-    let written = asked(begin(), active).ok(put("k", "3"), done(4));
+    let written = HistoryBuilder::two_puts().upkeep(active).ok(put("k", "3"), done(4));
     vec![
         ("REFUSED_WHILE_ACTIVE", written),
-        ("ALLOWED_IS_DONE", begin().fail(delete("k"), RefusalKind::NoSpace)),
+        ("ALLOWED_IS_DONE", HistoryBuilder::two_puts().fail(delete("k"), RefusalKind::NoSpace)),
     ]
 }
 
@@ -56,8 +46,8 @@ pub(crate) fn alarms() -> Vec<(&'static str, HistoryBuilder)> {
 pub(crate) fn access() -> Vec<(&'static str, History)> {
     let line = |time: Micros, record| Event::Access(AccessLine { time, record });
     let user = |op| line(0, AccessRecord::As { op, user: 1 });
-    let admitted = begin().event(user(2));
-    let mut denied = begin();
+    let admitted = HistoryBuilder::two_puts().event(user(2));
+    let mut denied = HistoryBuilder::two_puts();
     let (from, to) = (denied.tick(), denied.tick());
     let mut denied = denied
         .event(line(from, AccessRecord::Change { change: 1, user: 1, permits: true }))

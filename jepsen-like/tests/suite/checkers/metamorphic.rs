@@ -1,8 +1,6 @@
 //! Metamorphic tests of the checkers: a legal history must stay legal after edits that preserve its meaning, and edits
 //! that make it illegal must be detected.
 
-use std::collections::HashSet;
-
 use jepsen_like::checker::{Options, Verdict, Violation, check, check_beginning};
 use jepsen_like::history::{
     Event, History, InfoKind, KvEvent, Micros, Operation, Outcome, Request, Response, WatchRecord,
@@ -32,12 +30,7 @@ fn shapes() -> impl Strategy<Value = Shape> {
 /// Parameters for histories in which watches report every change. Without watches, a write with an unknown outcome
 /// could explain a planted error, and the history would still be legal.
 fn watched_shapes() -> impl Strategy<Value = Shape> {
-    let first = prop_oneof![Just(1), 2..1_000_i64];
-    (any::<u64>(), first).prop_map(|(seed, first)| Shape {
-        watches: 2,
-        first,
-        ..Shape::small(seed)
-    })
+    shapes().prop_map(|Shape { seed, first, .. }| Shape { watches: 2, first, ..Shape::small(seed) })
 }
 
 #[track_caller]
@@ -128,19 +121,22 @@ fn swap_revisions(history: &mut History) -> bool {
     true
 }
 
-fn drop_an_acknowledged_put(history: &mut History) -> bool {
-    let operations = history.operations();
-    let put = operations
-        .list
-        .iter()
-        .find(|operation| matches!(operation.outcome, Outcome::Ok(Response::Put(_))))
-        .map(|operation| operation.op);
-    let Some(put) = put else { return false };
+/// Removes the first `count` operations that `is_chosen`, and returns whether there was one.
+pub(super) fn drop_operations(
+    history: &mut History,
+    count: usize,
+    is_chosen: impl Fn(&&Operation<'_>) -> bool,
+) -> bool {
+    let ops: Vec<_> =
+        history.operations().list.iter().filter(is_chosen).take(count).map(|it| it.op).collect();
     history.events.retain(|event| match event {
-        Event::Invoke { op, .. } | Event::Ok { op, .. } => *op != put,
+        Event::Invoke { op, .. }
+        | Event::Ok { op, .. }
+        | Event::Fail { op, .. }
+        | Event::Info { op, .. } => !ops.contains(op),
         _ => true,
     });
-    true
+    !ops.is_empty()
 }
 
 fn made_longer(history: &mut History, by: Micros) {
@@ -185,19 +181,7 @@ proptest! {
     #[test]
     fn reads_may_be_dropped(shape in shapes()) {
         let (mut history, _) = generate(shape);
-        let reads: HashSet<u64> = history
-            .operations()
-            .list
-            .iter()
-            .filter(|operation| matches!(operation.request, Request::Range(_)) && operation.op % 2 == 0)
-            .map(|operation| operation.op)
-            .collect();
-        history.events.retain(|event| match event {
-            Event::Invoke { op, .. } | Event::Ok { op, .. } | Event::Fail { op, .. } | Event::Info { op, .. } => {
-                !reads.contains(op)
-            }
-            _ => true,
-        });
+        drop_operations(&mut history, usize::MAX, |it| matches!(it.request, Request::Range(_)) && it.op % 2 == 0);
         stays_legal(&history);
     }
 
@@ -240,7 +224,7 @@ proptest! {
     #[test]
     fn a_write_nobody_called_is_found(shape in watched_shapes()) {
         let (mut history, _) = generate(shape);
-        prop_assume!(drop_an_acknowledged_put(&mut history));
+        prop_assume!(drop_operations(&mut history, 1, |it| matches!(it.outcome, Outcome::Ok(Response::Put(_)))));
         prop_assert!(first_violation(&history).is_some());
     }
 

@@ -4,9 +4,10 @@
 use jepsen_like::checker::linearizability::{EtcdModel, check as search};
 use jepsen_like::checker::strict_serializability::check;
 use jepsen_like::checker::{Options, Verdict};
-use jepsen_like::history::{Event, History, Response};
+use jepsen_like::history::{History, Outcome, Response};
 use proptest::prelude::*;
 
+use crate::checkers::metamorphic::{answers, drop_operations};
 use crate::checkers::support::generator::{Draw, Shape, generate};
 
 fn tiny() -> impl Strategy<Value = History> {
@@ -22,22 +23,14 @@ fn tiny() -> impl Strategy<Value = History> {
         };
         let (mut history, _) = generate(shape);
         // Removes refused operations, because the model of the exhaustive search does not support them.
-        let refused: Vec<u64> = history
-            .events
-            .iter()
-            .filter_map(|event| if let Event::Fail { op, .. } = event { Some(*op) } else { None })
-            .collect();
-        history.events.retain(|event| match event {
-            Event::Invoke { op, .. } | Event::Fail { op, .. } => !refused.contains(op),
-            _ => true,
-        });
+        drop_operations(&mut history, usize::MAX, |it| matches!(it.outcome, Outcome::Fail(_)));
         history
     })
 }
 
 /// Randomly alters at most one response in the history.
 fn disturb(history: &mut History, draw: &mut Draw) {
-    let mut answers = super::metamorphic::answers(history);
+    let mut answers = answers(history);
     let count = answers.len() as u64;
     let chosen = draw.below(count) as usize;
     let by = if draw.one_in(2) { 1 } else { -1 };

@@ -47,10 +47,8 @@ fn an_old_state_is_legal() {
 
 #[test]
 fn a_session_may_go_back_after_a_restart() {
-    let mut told = by_one_client(begin(), [new()]);
     let fact = Fact::Started { term: 0, vote: None, last_log: LogId::default(), applied: 0 };
-    let time = told.tick();
-    let restarted = told.event(Event::Observed(Observation { time, member: 1, fact }));
+    let restarted = by_one_client(begin(), [new()]).observed(fact);
     by_one_client(restarted, [old()]).is_legal();
 }
 
@@ -69,9 +67,7 @@ fn before_it_was_applied() -> HistoryBuilder {
     };
     // The second write has no response, because a member must not acknowledge a write before it has applied it.
     let first = HistoryBuilder::default().ok(put("k", "1"), done(2)).event(tap(2, 1, 2));
-    let mut told = first.unknown(put("k", "2"));
-    let op = told.call(local_get("k"));
-    told.answer(op, new());
+    let mut told = first.unknown(put("k", "2")).ok(local_get("k"), new());
     let late = told.tick() + 5;
     told.event(tap(late, 2, 3))
 }

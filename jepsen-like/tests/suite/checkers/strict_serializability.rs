@@ -1,12 +1,12 @@
 //! Tests that the checker finds violations of strict serializability, and accepts similar legal histories.
 
 use crate::checkers::support::builder::{
-    HistoryBuilder, compact, compacted, delete, deleted, done, found, get, get_all, get_at, header,
-    kv, put, put_event,
+    HistoryBuilder, compact, compacted, delete, delete_from, deleted, done, found, get, get_all,
+    get_at, kv, put, put_event, txn, txn_done,
 };
 use jepsen_like::history::{
-    Applied, Blob, Compare, CompareResult, CompareTarget, DeleteRangeRequest, Event, Refusal,
-    RefusalKind, Request, RequestOp, Response, ResponseOp, TxnRequest, TxnResponse,
+    Applied, Compare, CompareResult, CompareTarget, Event, PutRequest, Refusal, RefusalKind,
+    Request, RequestOp, TxnRequest,
 };
 
 const CHECKER: &str = "strict_serializability";
@@ -15,10 +15,13 @@ fn example() -> HistoryBuilder {
     HistoryBuilder::default()
 }
 
+fn first_put() -> HistoryBuilder {
+    example().ok(put("k", "1"), done(2))
+}
+
 #[test]
 fn a_read_of_the_newest_write_is_legal() {
-    example()
-        .ok(put("k", "1"), done(2))
+    first_put()
         .ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 1])]))
         .ok(delete("k"), deleted(3, 1))
         .ok(delete("k"), deleted(3, 0))
@@ -30,7 +33,7 @@ fn a_read_of_the_newest_write_is_legal() {
 
 #[test]
 fn a_read_older_than_a_concurrent_write_is_legal() {
-    let mut told = example().ok(put("k", "1"), done(2));
+    let mut told = first_put();
     let write = told.call(put("k", "2"));
     let read = told.call(get("k"));
     told.answer(write, done(3));
@@ -50,10 +53,11 @@ fn a_read_older_than_what_a_watch_had_shown_is_stale() {
 
 #[test]
 fn a_revision_without_a_writer_is_a_phantom() {
-    example()
-        .ok(put("k", "1"), done(2))
-        .ok(get("k"), found(3, vec![kv("k", "1", [2, 2, 1])]))
-        .breaks(CHECKER, "PHANTOM", &["revision 3", "no writer"]);
+    first_put().ok(get("k"), found(3, vec![kv("k", "1", [2, 2, 1])])).breaks(
+        CHECKER,
+        "PHANTOM",
+        &["revision 3", "no writer"],
+    );
 }
 
 #[test]
@@ -153,10 +157,11 @@ fn answers_that_no_candidate_explains_are_reported() {
 
 #[test]
 fn a_wrong_field_of_an_answer_is_reported() {
-    example()
-        .ok(put("k", "1"), done(2))
-        .ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 2])]))
-        .breaks(CHECKER, "ANSWER", &["kvs should be", "version 1", "version 2"]);
+    first_put().ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 2])])).breaks(
+        CHECKER,
+        "ANSWER",
+        &["kvs should be", "version 1", "version 2"],
+    );
 }
 
 fn cas(key: &str, modified: i64, value: &str) -> Request {
@@ -174,21 +179,12 @@ fn cas(key: &str, modified: i64, value: &str) -> Request {
     })
 }
 
-fn txn(revision: i64, succeeded: bool, response: Response) -> Response {
-    let response = match response {
-        Response::Put(put) => ResponseOp::Put(put),
-        Response::Range(range) => ResponseOp::Range(range),
-        other => panic!("{other:?}"),
-    };
-    Response::Txn(TxnResponse { header: header(revision), succeeded, responses: vec![response] })
-}
-
 #[test]
 fn a_lost_update_is_reported() {
-    let begin = || example().ok(put("k", "1"), done(2)).ok(cas("k", 2, "2"), txn(3, true, done(3)));
+    let begin = || first_put().ok(cas("k", 2, "2"), txn_done(3, true, vec![done(3)]));
     let newest = found(3, vec![kv("k", "2", [3, 2, 2])]);
-    begin().ok(cas("k", 2, "3"), txn(3, false, newest)).is_legal();
-    begin().ok(cas("k", 2, "3"), txn(4, true, done(4))).breaks(
+    begin().ok(cas("k", 2, "3"), txn_done(3, false, vec![newest])).is_legal();
+    begin().ok(cas("k", 2, "3"), txn_done(4, true, vec![done(4)])).breaks(
         CHECKER,
         "ANSWER",
         &["txn(", "it must change nothing"],
@@ -197,9 +193,7 @@ fn a_lost_update_is_reported() {
 
 #[test]
 fn a_compaction_forbids_older_reads_once_it_is_acknowledged() {
-    let begin = || {
-        example().ok(put("k", "1"), done(2)).ok(put("k", "2"), done(3)).ok(compact(3), compacted(3))
-    };
+    let begin = || HistoryBuilder::two_puts().ok(compact(3), compacted(3));
     begin()
         .fail(get_at("k", 2), RefusalKind::Compacted)
         .ok(get_at("k", 3), found(3, vec![kv("k", "2", [3, 2, 2])]))
@@ -221,10 +215,8 @@ fn a_compaction_forbids_older_reads_once_it_is_acknowledged() {
 #[test]
 fn only_a_request_near_the_limit_may_be_refused_for_its_size() {
     let refused = |bytes, text: &str| {
-        let mut example = example().ok(put("k", "1"), done(2));
-        let (op, time) = (example.call(put("k", &"v".repeat(bytes))), example.tick());
         let error = Refusal { kind: RefusalKind::Invalid, text: text.to_owned() };
-        example.event(Event::Fail { time, op, error })
+        first_put().fail(put("k", &"v".repeat(bytes)), error)
     };
     let too_large = "etcdserver: request is too large";
     refused(3 << 19, too_large).is_legal();
@@ -234,8 +226,7 @@ fn only_a_request_near_the_limit_may_be_refused_for_its_size() {
 
 #[test]
 fn errors_must_have_been_right_at_some_moment() {
-    let begin = || example().ok(put("k", "1"), done(2));
-    begin().fail(get_at("k", 9), RefusalKind::FutureRevision).is_legal();
+    first_put().fail(get_at("k", 9), RefusalKind::FutureRevision).is_legal();
     let wrong = [
         (get_at("k", 2), RefusalKind::FutureRevision, "revision 2 was known before"),
         (get_at("k", 1), RefusalKind::Compacted, "no compaction beyond -1"),
@@ -244,7 +235,7 @@ fn errors_must_have_been_right_at_some_moment() {
         (put("k", "2"), RefusalKind::KeyNotFound, "keeps nothing"),
     ];
     for (request, kind, words) in wrong {
-        begin().fail(request, kind).breaks(CHECKER, "REFUSAL", &[words]);
+        first_put().fail(request, kind).breaks(CHECKER, "REFUSAL", &[words]);
     }
 }
 
@@ -253,44 +244,34 @@ fn only_a_serializable_transaction_may_refuse_a_known_revision_as_future() {
     let read = |serializable| {
         let Request::Range(mut range) = get_at("k", 2) else { unreachable!() };
         range.serializable = serializable;
-        let txn = TxnRequest { success: vec![RequestOp::Range(range)], ..TxnRequest::default() };
-        example().ok(put("k", "1"), done(2)).fail(Request::Txn(txn), RefusalKind::FutureRevision)
+        first_put().fail(txn([Request::Range(range)]), RefusalKind::FutureRevision)
     };
     read(true).is_legal();
     read(false).breaks(CHECKER, "REFUSAL", &["future revision"]);
+}
+
+/// A put of `k` that keeps its value.
+fn keep() -> Request {
+    Request::Put(PutRequest { key: "k".into(), ignore_value: true, ..PutRequest::default() })
 }
 
 #[test]
 fn ignore_value_may_fail_after_a_deletion_in_the_same_transaction() {
     // A transaction deletes an open-ended range, and then puts a key of this range with `ignore_value`. The key no
     // longer exists, so "key not found" is legal (found by the `swarm` simulation, seed 6011863).
-    let Request::Put(mut keep) = put("k", "") else { unreachable!() };
-    keep.ignore_value = true;
-    let delete = DeleteRangeRequest {
-        key: "a".into(),
-        range_end: Blob::from(vec![0]),
-        ..DeleteRangeRequest::default()
-    };
-    let success = vec![RequestOp::DeleteRange(delete), RequestOp::Put(keep)];
-    let both = Request::Txn(TxnRequest { success, ..TxnRequest::default() });
-    example().ok(put("k", "1"), done(2)).fail(both, RefusalKind::KeyNotFound).is_legal();
+    let both = txn([delete_from("a"), keep()]);
+    first_put().fail(both, RefusalKind::KeyNotFound).is_legal();
 }
 
 #[test]
 fn ignore_value_may_fail_only_if_the_key_was_missing() {
-    let keep = || {
-        let Request::Put(mut keep) = put("k", "") else { unreachable!() };
-        keep.ignore_value = true;
-        Request::Put(keep)
-    };
     example().fail(keep(), RefusalKind::KeyNotFound).is_legal();
-    example().ok(put("k", "1"), done(2)).fail(keep(), RefusalKind::KeyNotFound).breaks(
+    first_put().fail(keep(), RefusalKind::KeyNotFound).breaks(
         CHECKER,
         "REFUSAL",
         &["missing key that was there"],
     );
-    example()
-        .ok(put("k", "1"), done(2))
+    first_put()
         .ok(keep(), done(3))
         .ok(get("k"), found(3, vec![kv("k", "1", [3, 2, 2])]))
         .is_legal();
@@ -298,24 +279,17 @@ fn ignore_value_may_fail_only_if_the_key_was_missing() {
 
 #[test]
 fn applied_entries_identify_the_writer_of_a_revision() {
-    let tap = |op| Applied {
-        time: 50,
-        member: 1,
-        index: 9,
-        term: 1,
-        revision: 2,
-        digest: 0,
-        op: Some(op),
-    };
+    let tap = Applied { time: 50, member: 1, index: 9, term: 1, revision: 2, digest: 0, op: None };
+    let tap = |op| Event::Applied(Applied { op: Some(op), ..tap });
     let begin =
         || example().unknown(put("a", "1")).unknown(put("b", "2")).ok(get("c"), found(2, vec![]));
-    begin().event(Event::Applied(tap(1))).ok(get("b"), found(2, vec![])).is_legal();
-    begin().event(Event::Applied(tap(1))).ok(get("a"), found(2, vec![])).breaks(
+    begin().event(tap(1)).ok(get("b"), found(2, vec![])).is_legal();
+    begin().event(tap(1)).ok(get("a"), found(2, vec![])).breaks(
         CHECKER,
         "ANSWER",
         &["get(a)", "kvs should be [a=1"],
     );
-    example().ok(put("a", "1"), done(2)).event(Event::Applied(tap(7))).breaks(
+    example().ok(put("a", "1"), done(2)).event(tap(7)).breaks(
         CHECKER,
         "UNIQUE",
         &["member 1 applied operation 7", "put(a=1) by operation 1"],
@@ -324,17 +298,9 @@ fn applied_entries_identify_the_writer_of_a_revision() {
 
 #[test]
 fn keys_may_vanish_with_their_lease() {
-    let leased = || {
-        let Request::Put(mut leased) = put("k", "1") else { unreachable!() };
-        leased.lease = 77;
-        Request::Put(leased)
-    };
-    example().ok(leased(), done(2)).ok(get("k"), found(3, vec![])).is_legal();
-    example().ok(put("k", "1"), done(2)).ok(get("k"), found(3, vec![])).breaks(
-        CHECKER,
-        "PHANTOM",
-        &["revision 3"],
-    );
+    let leased = PutRequest { key: "k".into(), value: "1".into(), lease: 77, ..Default::default() };
+    example().ok(Request::Put(leased), done(2)).ok(get("k"), found(3, vec![])).is_legal();
+    first_put().ok(get("k"), found(3, vec![])).breaks(CHECKER, "PHANTOM", &["revision 3"]);
 }
 
 #[test]
@@ -350,13 +316,11 @@ fn an_answer_to_an_invalid_request_is_reported() {
 
 /// For each guarantee, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, HistoryBuilder)> {
-    let begin = || example().ok(put("k", "1"), done(2)).ok(put("k", "2"), done(3));
+    let begin = HistoryBuilder::two_puts;
     let one = || vec![kv("k", "1", [2, 2, 1])];
     let mut answered_twice = begin();
     answered_twice.answer(2, done(3));
-    let mut goes_back = example().ok(put("k", "1"), done(3));
-    let op = goes_back.call(put("k", "2"));
-    goes_back.answer(op, done(2));
+    let goes_back = example().ok(put("k", "1"), done(3)).ok(put("k", "2"), done(2));
     let twice = || example().unknown(put("k", "1")).unknown(put("j", "2"));
     vec![
         ("WELL_FORMED", answered_twice),

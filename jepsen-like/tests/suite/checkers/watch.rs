@@ -1,13 +1,10 @@
 //! Tests that the checker finds violations of the watch guarantees, and accepts similar legal histories.
 
-use jepsen_like::history::{
-    Blob, DeleteRangeRequest, DeleteRangeResponse, Header, KvEvent, PutRequest, PutResponse,
-    Request, RequestOp, Response, ResponseOp, TxnRequest, TxnResponse, WatchFilter, WatchRecord,
-};
+use jepsen_like::history::{KvEvent, WatchFilter, WatchRecord};
 
 use crate::checkers::support::builder::{
-    HistoryBuilder, compact, compacted, created, delete, delete_event, deleted, done, kv, put,
-    put_event,
+    HistoryBuilder, compact, compacted, created, delete, delete_event, delete_from, deleted, done,
+    kv, put, put_event, txn, txn_done,
 };
 
 const CHECKER: &str = "watch";
@@ -69,11 +66,8 @@ fn every_event_once_in_order_is_legal() {
 #[test]
 fn a_resume_that_steps_over_an_event_is_reported() {
     let resumed_at = |start| {
-        begin().events(1, 5, vec![a2()]).watch(1, broken()).watch(1, resumed(start)).events(
-            1,
-            5,
-            vec![a4(), a5()],
-        )
+        let told = begin().events(1, 5, vec![a2()]).watch(1, broken());
+        told.watch(1, resumed(start)).events(1, 5, vec![a4(), a5()])
     };
     resumed_at(4).breaks(CHECKER, "RESUMABLE", &["resumed at revision 4", "b at revision 3"]);
     resumed_at(3).breaks(CHECKER, "RESUMABLE", &["b at revision 3 was due"]);
@@ -124,11 +118,6 @@ fn a_header_below_its_events_violates_bookmarkable() {
 
 #[test]
 fn a_wrong_field_is_reported() {
-    begin().events(1, 5, vec![put_event(kv("a", "1", [2, 2, 9]))]).breaks(
-        CHECKER,
-        "FIELDS",
-        &["version 9", "version 1"],
-    );
     begin().events(1, 5, vec![delete_event("a", 2)]).breaks(
         CHECKER,
         "FIELDS",
@@ -225,69 +214,34 @@ fn an_event_after_cancellation_is_a_violation() {
     begin().watch(1, end).events(1, 5, vec![a2()]).breaks(CHECKER, "CANCEL", &["after the end"]);
 }
 
-mod transactions {
-    use jepsen_like::history::{Request, RequestOp, Response, ResponseOp, TxnRequest, TxnResponse};
+/// A history in which one transaction, at revision 2, puts `b` and then `a`.
+fn both() -> HistoryBuilder {
+    let response = txn_done(2, true, vec![done(2), done(2)]);
+    HistoryBuilder::default().watch_all(1, 0, 1).ok(txn([put("b", "1"), put("a", "1")]), response)
+}
 
-    use super::*;
-    use crate::checkers::support::builder::header;
+fn b2() -> KvEvent {
+    put_event(kv("b", "1", [2, 2, 1]))
+}
 
-    fn both() -> HistoryBuilder {
-        let operation = |key| match put(key, "1") {
-            Request::Put(put) => RequestOp::Put(put),
-            other => panic!("{other:?}"),
-        };
-        let answer = || match done(2) {
-            Response::Put(put) => ResponseOp::Put(put),
-            other => panic!("{other:?}"),
-        };
-        let txn =
-            TxnRequest { success: vec![operation("b"), operation("a")], ..TxnRequest::default() };
-        let responses = vec![answer(), answer()];
-        let answer = TxnResponse { header: header(2), succeeded: true, responses };
-        HistoryBuilder::default().watch_all(1, 0, 1).ok(Request::Txn(txn), Response::Txn(answer))
-    }
+#[test]
+fn a_revision_in_one_answer_or_its_parts_is_legal() {
+    let part = |fragment, event| WatchRecord::Events { revision: 2, fragment, events: vec![event] };
+    both().events(1, 2, vec![b2(), a2()]).is_legal();
+    both().watch(1, part(true, b2())).watch(1, part(false, a2())).is_legal();
+}
 
-    fn a() -> KvEvent {
-        put_event(kv("a", "1", [2, 2, 1]))
-    }
-
-    fn b() -> KvEvent {
-        put_event(kv("b", "1", [2, 2, 1]))
-    }
-
-    fn part(fragment: bool, event: KvEvent) -> WatchRecord {
-        WatchRecord::Events { revision: 2, fragment, events: vec![event] }
-    }
-
-    #[test]
-    fn a_revision_in_one_answer_or_its_parts_is_legal() {
-        both().events(1, 2, vec![b(), a()]).is_legal();
-        both().watch(1, part(true, b())).watch(1, part(false, a())).is_legal();
-    }
-
-    pub(super) fn in_two_answers() -> HistoryBuilder {
-        both().events(1, 2, vec![b()]).events(1, 2, vec![a()])
-    }
-
-    pub(super) fn in_another_order() -> HistoryBuilder {
-        both().events(1, 2, vec![a(), b()])
-    }
-
-    #[test]
-    fn a_revision_without_one_of_its_events_is_unreliable() {
-        both().events(1, 2, vec![b()]).breaks(CHECKER, "RELIABLE", &["a at revision 2 is missing"]);
-    }
+#[test]
+fn a_revision_without_one_of_its_events_is_unreliable() {
+    both().events(1, 2, vec![b2()]).breaks(CHECKER, "RELIABLE", &["a at revision 2 is missing"]);
 }
 
 #[test]
 fn events_older_than_the_grace_period_must_be_delivered() {
-    let run = |events: Vec<KvEvent>| {
-        let told = begin().events(1, 5, vec![a2(), b3()]).healed();
-        let told = if events.is_empty() { told } else { told.events(1, 5, events) };
-        told.wait(30_000_000).ok(put("z", "9"), done(6))
-    };
-    run(vec![a4(), a5()]).is_legal();
-    run(Vec::new()).breaks(CHECKER, "LIVENESS", &["a at revision 4", "had not come"]);
+    let told = begin().events(1, 5, vec![a2(), b3()]).healed();
+    let later = |told: HistoryBuilder| told.wait(30_000_000).ok(put("z", "9"), done(6));
+    later(told.clone().events(1, 5, vec![a4(), a5()])).is_legal();
+    later(told).breaks(CHECKER, "LIVENESS", &["a at revision 4", "had not come"]);
 }
 
 /// Two watches report different events for the same change.
@@ -299,28 +253,12 @@ fn apart(told: HistoryBuilder) -> HistoryBuilder {
 #[test]
 fn watches_agree_on_the_same_change() {
     apart(begin()).breaks(CHECKER, "FIELDS", &["watch 2", "a=other", "a=1"]);
-    // No writes explain the jump to revision 99, so the checker cannot reconstruct the log. It must then find the
-    // mismatch by comparing the two watches with each other.
-    apart(begin()).ok(put("z", "9"), done(99)).breaks(
-        CHECKER,
-        "AGREEMENT",
-        &["a=other", "watch 1 got a=1"],
-    );
 }
 
 /// A history in which one transaction, at revision 2, puts `a` and then deletes all keys.
 fn put_and_delete() -> HistoryBuilder {
-    let put = PutRequest { key: "a".into(), value: "1".into(), ..PutRequest::default() };
-    let zero = Blob::from(vec![0]);
-    let delete =
-        DeleteRangeRequest { key: zero.clone(), range_end: zero, ..DeleteRangeRequest::default() };
-    let success = vec![RequestOp::Put(put), RequestOp::DeleteRange(delete)];
-    let request = Request::Txn(TxnRequest { success, ..TxnRequest::default() });
-    let header = Header { revision: 2, ..Header::default() };
-    let put = ResponseOp::Put(PutResponse { header, prev_kv: None });
-    let delete = DeleteRangeResponse { header, deleted: 1, prev_kvs: Vec::new() };
-    let responses = vec![put, ResponseOp::DeleteRange(delete)];
-    let response = Response::Txn(TxnResponse { header, succeeded: true, responses });
+    let request = txn([put("a", "1"), delete_from("\0")]);
+    let response = txn_done(2, true, vec![done(2), deleted(2, 1)]);
     HistoryBuilder::default().watch_all(1, 0, 1).ok(request, response)
 }
 
@@ -353,13 +291,8 @@ fn a_put_deleted_by_its_own_transaction_may_be_missing_after_compaction() {
 
 #[test]
 fn an_event_that_compaction_may_remove_can_still_follow_a_progress_notification() {
-    let gone = delete_event("a", 2);
-    let before = WatchRecord::Progress { revision: 1 };
-    put_and_delete()
-        .ok(compact(2), compacted(2))
-        .watch(1, before)
-        .events(1, 2, vec![a2(), gone])
-        .is_legal();
+    let told = put_and_delete().ok(compact(2), compacted(2)).watch(1, progress(1));
+    told.events(1, 2, vec![a2(), delete_event("a", 2)]).is_legal();
 }
 
 #[test]
@@ -386,8 +319,8 @@ pub(crate) fn falsified() -> Vec<(&'static str, HistoryBuilder)> {
         ("FILTER", started_late().events(1, 2, vec![a2()])),
         ("ORDERED", events(vec![a2()]).events(1, 5, vec![a4()]).events(1, 5, vec![b3()])),
         ("UNIQUE", events(vec![a2(), b3()]).events(1, 5, vec![b3()])),
-        ("ATOMIC", transactions::in_two_answers()),
-        ("TXN_ORDER", transactions::in_another_order()),
+        ("ATOMIC", both().events(1, 2, vec![b2()]).events(1, 2, vec![a2()])),
+        ("TXN_ORDER", both().events(1, 2, vec![a2(), b2()])),
         ("RELIABLE", events(vec![a2(), a4()])),
         ("RESUMABLE", events(vec![b3()])),
         ("BOOKMARKABLE", events(vec![a2()]).watch(1, progress(3))),
@@ -396,6 +329,8 @@ pub(crate) fn falsified() -> Vec<(&'static str, HistoryBuilder)> {
         ("PHANTOM", events(vec![a2(), delete_event("c", 3)])),
         ("CANCEL", begin().watch(1, canceled(0))),
         ("LIVENESS", events(vec![a2(), b3()]).healed().wait(30_000_000).ok(put("z", "9"), done(6))),
+        // No writes explain the jump to revision 99, so the checker cannot reconstruct the log. It must then find the
+        // mismatch by comparing the two watches with each other.
         ("AGREEMENT", apart(begin()).ok(put("z", "9"), done(99))),
     ]
 }

@@ -2,11 +2,12 @@
 
 use jepsen_like::checker::{Options, Report, check};
 use jepsen_like::history::{
-    Blob, ClientId, CompactRequest, CompactResponse, DeleteRangeRequest, DeleteRangeResponse,
-    Event, Header, History, InfoKind, KeyValue, KvEvent, KvEventKind, Micros, OpId, PutRequest,
-    PutResponse, RangeRequest, RangeResponse, RefusalKind, Request, Response, WatchFilter,
-    WatchLine, WatchRecord,
+    ClientId, CompactRequest, CompactResponse, DeleteRangeRequest, DeleteRangeResponse, Event,
+    Header, History, InfoKind, KeyValue, KvEvent, KvEventKind, MaintenanceLine, MaintenanceRecord,
+    Micros, OpId, PutRequest, PutResponse, RangeRequest, RangeResponse, Refusal, Request,
+    RequestOp, Response, ResponseOp, TxnRequest, TxnResponse, WatchFilter, WatchLine, WatchRecord,
 };
+use jepsen_like::observation::{Fact, Observation};
 
 pub fn put(key: &str, value: &str) -> Request {
     Request::Put(PutRequest { key: key.into(), value: value.into(), ..PutRequest::default() })
@@ -46,12 +47,42 @@ pub fn created(
 }
 
 pub fn get_all() -> Request {
-    let zero = Blob::from(vec![0]);
-    Request::Range(RangeRequest { key: zero.clone(), range_end: zero, ..RangeRequest::default() })
+    Request::Range(RangeRequest { key: "\0".into(), range_end: "\0".into(), ..Default::default() })
 }
 
 pub fn delete(key: &str) -> Request {
     Request::DeleteRange(DeleteRangeRequest { key: key.into(), ..DeleteRangeRequest::default() })
+}
+
+/// Deletes all keys from `key` on. As in etcd, a put of the same transaction may overlap such a range.
+pub fn delete_from(key: &str) -> Request {
+    let (key, range_end) = (key.into(), "\0".into());
+    Request::DeleteRange(DeleteRangeRequest { key, range_end, prev_kv: false })
+}
+
+/// A transaction without comparisons.
+pub fn txn(requests: impl IntoIterator<Item = Request>) -> Request {
+    let success = requests.into_iter().map(|request| match request {
+        Request::Put(put) => RequestOp::Put(put),
+        Request::Range(range) => RequestOp::Range(range),
+        Request::DeleteRange(delete) => RequestOp::DeleteRange(delete),
+        other => panic!("{other:?}"),
+    });
+    Request::Txn(TxnRequest { success: success.collect(), ..TxnRequest::default() })
+}
+
+pub fn txn_done(revision: i64, succeeded: bool, responses: Vec<Response>) -> Response {
+    let responses = responses.into_iter().map(|response| match response {
+        Response::Put(put) => ResponseOp::Put(put),
+        Response::Range(range) => ResponseOp::Range(range),
+        Response::DeleteRange(delete) => ResponseOp::DeleteRange(delete),
+        other => panic!("{other:?}"),
+    });
+    Response::Txn(TxnResponse {
+        header: header(revision),
+        succeeded,
+        responses: responses.collect(),
+    })
 }
 
 pub fn compact(revision: i64) -> Request {
@@ -109,6 +140,11 @@ pub struct HistoryBuilder {
 }
 
 impl HistoryBuilder {
+    /// A history in which revision 2 puts `k=1`, and revision 3 puts `k=2`.
+    pub fn two_puts() -> Self {
+        Self::default().ok(put("k", "1"), done(2)).ok(put("k", "2"), done(3))
+    }
+
     pub fn tick(&mut self) -> Micros {
         self.time += 1;
         self.time
@@ -138,10 +174,10 @@ impl HistoryBuilder {
         self
     }
 
-    pub fn fail(mut self, request: Request, kind: RefusalKind) -> Self {
+    pub fn fail(mut self, request: Request, error: impl Into<Refusal>) -> Self {
         let op = self.call(request);
         let time = self.tick();
-        self.history.push(Event::Fail { time, op, error: kind.into() });
+        self.history.push(Event::Fail { time, op, error: error.into() });
         self
     }
 
@@ -170,6 +206,18 @@ impl HistoryBuilder {
     pub fn event(mut self, event: Event) -> Self {
         self.history.push(event);
         self
+    }
+
+    /// Adds a fact that member 1 reports.
+    pub fn observed(mut self, fact: Fact) -> Self {
+        let time = self.tick();
+        self.event(Event::Observed(Observation { time, member: 1, fact }))
+    }
+
+    /// Adds a maintenance call that member 1 answers.
+    pub fn upkeep(mut self, record: MaintenanceRecord) -> Self {
+        let (called, time) = (self.tick(), self.tick());
+        self.event(Event::Upkeep(MaintenanceLine { time, called, member: 1, record }))
     }
 
     pub fn healed(mut self) -> Self {

@@ -12,6 +12,8 @@ use jepsen_like::history::{
 };
 use jepsen_like::model::State;
 
+use super::builder::get_all;
+
 /// Draws numbers from a seed (splitmix64).
 #[derive(Debug, Clone)]
 pub struct Draw(pub u64);
@@ -206,14 +208,8 @@ impl Generator {
     }
 
     fn watched(&mut self, watch: u64, record: WatchRecord) {
-        let client = 1000 + watch;
-        self.history.push(Event::Watch(WatchLine {
-            time: self.time,
-            watch,
-            client,
-            member: 1,
-            record,
-        }));
+        let line = WatchLine { time: self.time, watch, client: 1000 + watch, member: 1, record };
+        self.history.push(Event::Watch(line));
     }
 
     /// Advances a watch by one step: a batch of events, a progress notification, or a disconnect and resume.
@@ -256,12 +252,7 @@ impl Generator {
             }
         }
         self.ops += 1;
-        let (op, zero) = (self.ops, Blob::from(vec![0]));
-        let request = Request::Range(RangeRequest {
-            key: zero.clone(),
-            range_end: zero,
-            ..RangeRequest::default()
-        });
+        let (op, request) = (self.ops, get_all());
         // Place the final read 20 s later. The history then outlasts the grace period for watches, so the checker
         // demands that all events were delivered.
         let time = self.time + 20_000_000;
