@@ -76,13 +76,9 @@ mod tests {
     use std::sync::Barrier;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
-    use super::*;
+    use launcher::Folder;
 
-    fn empty_cache(name: &str) -> PathBuf {
-        let cache = std::env::temp_dir().join(format!("detcd-fetch-{name}-{}", std::process::id()));
-        _ = std::fs::remove_dir_all(&cache);
-        cache
-    }
+    use super::*;
 
     fn unpack(folder: &Path, content: &str) -> io::Result<()> {
         let folder = folder.join(FOLDER);
@@ -93,7 +89,7 @@ mod tests {
     #[test]
     fn concurrent_callers_share_one_download() -> io::Result<()> {
         const CALLERS: usize = 8;
-        let cache = empty_cache("concurrent");
+        let cache = Folder::create(&std::env::temp_dir(), "detcd-fetch")?;
         let (start, downloads) = (Barrier::new(CALLERS), AtomicUsize::new(0));
         let download = |folder: &Path| {
             downloads.fetch_add(1, Ordering::Relaxed);
@@ -105,23 +101,24 @@ mod tests {
             for _ in 0..CALLERS {
                 scope.spawn(|| {
                     start.wait();
-                    let content = install_once(&cache, download).and_then(std::fs::read_to_string);
+                    let content =
+                        install_once(cache.path(), download).and_then(std::fs::read_to_string);
                     assert_eq!(content.expect("etcd is installed"), "whole");
                 });
             }
         });
         assert_eq!(downloads.into_inner(), 1);
-        std::fs::remove_dir_all(cache)
+        Ok(())
     }
 
     #[test]
     fn an_interrupted_download_is_repeated() -> io::Result<()> {
-        let cache = empty_cache("interrupted");
+        let cache = Folder::create(&std::env::temp_dir(), "detcd-fetch")?;
         let interrupted =
             |folder: &Path| unpack(folder, "part").and(Err(io::ErrorKind::Interrupted.into()));
-        assert!(install_once(&cache, interrupted).is_err());
-        let binary = install_once(&cache, |folder| unpack(folder, "whole"))?;
+        assert!(install_once(cache.path(), interrupted).is_err());
+        let binary = install_once(cache.path(), |folder| unpack(folder, "whole"))?;
         assert_eq!(std::fs::read_to_string(binary)?, "whole");
-        std::fs::remove_dir_all(cache)
+        Ok(())
     }
 }

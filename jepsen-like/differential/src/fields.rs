@@ -1,6 +1,6 @@
 //! Flattens an answer into paths, such as `kvs[0].version`, and their values.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
 /// Maps the path of each field to its value as text.
@@ -101,10 +101,7 @@ pub struct Difference {
 }
 
 pub fn differences(etcd: &Fields, detcd: &Fields) -> Vec<Difference> {
-    let mut paths: Vec<&String> = etcd.keys().chain(detcd.keys()).collect();
-    paths.sort();
-    paths.dedup();
-    paths
+    BTreeSet::from_iter(etcd.keys().chain(detcd.keys()))
         .into_iter()
         .filter(|path| etcd.get(*path) != detcd.get(*path))
         .map(|path| Difference {

@@ -196,20 +196,12 @@ pub type Hits = BTreeMap<&'static str, u64>;
 /// Returns the differences that no rule explains, and counts the uses of rules.
 pub fn unexplained(
     exchange: Exchange<'_>,
-    differences: Vec<Difference>,
+    mut differences: Vec<Difference>,
     hits: &mut Hits,
 ) -> Vec<Difference> {
-    let explained = |difference: &Difference| {
-        RULES.iter().find(|rule| (rule.covers)(&exchange, difference)).map(|rule| rule.id)
-    };
+    differences.retain(|difference| {
+        let rule = RULES.iter().find(|rule| (rule.covers)(&exchange, difference));
+        rule.inspect(|rule| *hits.entry(rule.id).or_default() += 1).is_none()
+    });
     differences
-        .into_iter()
-        .filter(|difference| match explained(difference) {
-            Some(id) => {
-                *hits.entry(id).or_default() += 1;
-                false
-            }
-            None => true,
-        })
-        .collect()
 }

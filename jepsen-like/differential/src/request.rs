@@ -110,7 +110,7 @@ impl fmt::Display for Request {
 pub fn simpler(request: &Request) -> Vec<Request> {
     match request {
         Request::Txn(txn) => simpler_txns(txn).into_iter().map(Request::Txn).collect(),
-        Request::Watch(steps) => simpler_steps(steps).into_iter().map(Request::Watch).collect(),
+        Request::Watch(steps) => simpler_lists(steps, simpler_steps).map(Request::Watch).collect(),
         Request::As(who, request) => {
             let with = |simpler| Request::As(who.clone(), Box::new(simpler));
             simpler(request).into_iter().map(with).collect()
@@ -119,50 +119,31 @@ pub fn simpler(request: &Request) -> Vec<Request> {
     }
 }
 
-fn simpler_steps(steps: &[Step]) -> Vec<Vec<Step>> {
-    let mut all = Vec::new();
-    for at in 0..steps.len() {
-        let mut without = steps.to_vec();
-        without.remove(at);
-        all.push(without);
-        let Step::Write(request) = &steps[at] else { continue };
-        for simpler in simpler(request) {
-            let mut with = steps.to_vec();
-            with[at] = Step::Write(Box::new(simpler));
-            all.push(with);
-        }
-    }
-    all
+/// For each item, the list without it, and then the lists with each of its `simpler` versions.
+fn simpler_lists<T: Clone>(items: &[T], simpler: fn(&T) -> Vec<T>) -> impl Iterator<Item = Vec<T>> {
+    (0..items.len()).flat_map(move |at| {
+        let replacements = [None].into_iter().chain(simpler(&items[at]).into_iter().map(Some));
+        replacements.map(move |item| [&items[..at], item.as_slice(), &items[at + 1..]].concat())
+    })
+}
+
+fn simpler_steps(step: &Step) -> Vec<Step> {
+    let Step::Write(request) = step else { return Vec::new() };
+    simpler(request).into_iter().map(Box::new).map(Step::Write).collect()
 }
 
 fn simpler_txns(txn: &TxnRequest) -> Vec<TxnRequest> {
-    let mut all = Vec::new();
-    for at in 0..txn.compare.len() {
-        let mut without = txn.clone();
-        without.compare.remove(at);
-        all.push(without);
-    }
-    for ops in simpler_ops(&txn.success) {
-        all.push(TxnRequest { success: ops, ..txn.clone() });
-    }
-    for ops in simpler_ops(&txn.failure) {
-        all.push(TxnRequest { failure: ops, ..txn.clone() });
-    }
-    all
+    let compares = simpler_lists(&txn.compare, |_| Vec::new());
+    let successes = simpler_lists(&txn.success, simpler_ops);
+    let failures = simpler_lists(&txn.failure, simpler_ops);
+    compares
+        .map(|compare| TxnRequest { compare, ..txn.clone() })
+        .chain(successes.map(|success| TxnRequest { success, ..txn.clone() }))
+        .chain(failures.map(|failure| TxnRequest { failure, ..txn.clone() }))
+        .collect()
 }
 
-fn simpler_ops(ops: &[RequestOp]) -> Vec<Vec<RequestOp>> {
-    let mut all = Vec::new();
-    for at in 0..ops.len() {
-        let mut without = ops.to_vec();
-        without.remove(at);
-        all.push(without);
-        let Some(Op::RequestTxn(inner)) = &ops[at].request else { continue };
-        for inner in simpler_txns(inner) {
-            let mut with = ops.to_vec();
-            with[at].request = Some(Op::RequestTxn(inner));
-            all.push(with);
-        }
-    }
-    all
+fn simpler_ops(op: &RequestOp) -> Vec<RequestOp> {
+    let Some(Op::RequestTxn(inner)) = &op.request else { return Vec::new() };
+    simpler_txns(inner).into_iter().map(RequestOp::from).collect()
 }

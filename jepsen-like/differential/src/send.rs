@@ -37,17 +37,13 @@ pub async fn send(
         Request::Compact(request) => {
             let revision = request.revision;
             let answer = ask!(kv.compact(request));
-            if answer.is_ok() {
-                known.compacted_at(revision);
-            }
+            known.compacted_at(revision);
             answer
         }
         Request::LeaseGrant(request) => {
             let id = request.id;
             let answer = ask!(lease.lease_grant(request));
-            if answer.is_ok() {
-                known.leases.push(id);
-            }
+            known.leases.push(id);
             answer
         }
         Request::LeaseRevoke(request) => ask!(lease.lease_revoke(request)),

@@ -76,9 +76,7 @@ pub async fn run(
                 stream.drain().await?;
                 let written = Box::pin(send::send(client, *request, known)).await;
                 let written = written.unwrap_or_else(|status| send::refusal(&status));
-                for (path, value) in written {
-                    fields.insert(format!("write[{number}].{path}"), value);
-                }
+                insert(&mut fields, &format!("write[{number}]"), written);
             }
         }
     }

@@ -116,13 +116,8 @@ pub(crate) fn authenticate(name: &str, password: &str) -> Call {
 }
 
 pub(crate) fn add(name: &str, password: &str) -> Call {
-    let request = AuthUserAddRequest {
-        name: name.to_owned(),
-        password: password.to_owned(),
-        options: Some(UserAddOptions { no_password: false }),
-        hashed_password: String::new(),
-    };
-    Call::UserAdd(request)
+    let options = Some(UserAddOptions { no_password: false });
+    Call::UserAdd(AuthUserAddRequest { options, ..AuthUserAddRequest::new(name, password) })
 }
 
 pub(crate) fn give(user: &str, role: &str) -> Call {
