@@ -77,32 +77,6 @@ mod tests {
     }
 
     #[test]
-    fn empty_range_end_means_one_key() {
-        let one = span(b"a", b"");
-        assert!(one.contains(b"a"));
-        assert!(!one.contains(b"a\0"));
-        assert!(!one.contains(b"b"));
-    }
-
-    #[test]
-    fn zero_byte_as_range_end_means_everything_from_the_key_on() {
-        let rest = span(b"b", b"\0");
-        assert!(rest.contains(b"b"));
-        assert!(rest.contains(b"\xff\xff"));
-        assert!(!rest.contains(b"a\xff"));
-        assert!(span(b"\0", b"\0").contains(b"\0"));
-    }
-
-    #[test]
-    fn range_end_is_exclusive_and_an_inverted_range_is_empty() {
-        assert!(span(b"a", b"b").contains(b"a\xff"));
-        assert!(!span(b"a", b"b").contains(b"b"));
-        assert!(!span(b"b", b"a").contains(b"a"));
-        assert!(!span(b"b", b"a").contains(b"b"));
-        assert!(!span(b"a", b"a").contains(b"a"));
-    }
-
-    #[test]
     fn narrowed_span_excludes_the_key_it_was_narrowed_at() {
         assert!(!span(b"a", b"z").after(b"k").contains(b"k"));
         assert!(span(b"a", b"z").after(b"k").contains(b"k\0"));

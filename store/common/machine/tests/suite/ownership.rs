@@ -4,9 +4,11 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use detcd_machine::{
-    Applied, AuthCommand, Change, Command, DeleteRange, KeyValue, LeaseCommand, LeaseGrant,
-    Machine, Permission, PermissionKind, Put, Requester, Row, Rows, Txn, TxnOp,
+    AuthCommand, Change, Command, DeleteRange, KeyValue, LeaseCommand, LeaseGrant, Machine,
+    Permission, PermissionKind, Put, Row, Txn, TxnOp,
 };
+
+use crate::support::Store;
 
 /// The buffer of a request, which is far larger than the keys and values in it.
 struct Buffer {
@@ -34,25 +36,6 @@ impl Buffer {
     fn cut(&self, length: usize) -> Bytes {
         self.bytes.slice(..length)
     }
-}
-
-/// The changes of all applied commands, from which the machine reads its rows.
-struct Stored(Vec<Change>);
-
-impl Rows for Stored {
-    fn row(&self, wanted: detcd_machine::Revision) -> Option<Row> {
-        self.0.iter().find_map(|change| match change {
-            Change::Put { revision, row } if *revision == wanted => Some(row.clone()),
-            _ => None,
-        })
-    }
-}
-
-fn apply(machine: &mut Machine, stored: &mut Stored, command: &Command) -> Applied {
-    let applied = machine.apply(&Requester::Anonymous, command, stored);
-    assert!(applied.outcome.is_ok(), "{applied:?}");
-    stored.0.extend(applied.changes.iter().cloned());
-    applied
 }
 
 /// The size in bytes of the memory that a row's key and value share.
@@ -93,9 +76,9 @@ fn applied_commands_do_not_keep_the_request_buffer_alive() {
             permission: Some(permission),
         }),
     ];
-    let (mut machine, mut stored) = (Machine::new(), Stored(Vec::new()));
-    let applied: Vec<Applied> =
-        commands.iter().map(|command| apply(&mut machine, &mut stored, command)).collect();
+    let (mut machine, mut store) = (Machine::new(), Store::default());
+    let applied = commands.each_ref().map(|command| store.apply(&mut machine, command));
+    assert!(applied.iter().all(|applied| applied.outcome.is_ok()), "{applied:?}");
     drop(commands);
     let Buffer { bytes, owner } = buffer;
     drop(bytes);
@@ -106,9 +89,9 @@ fn applied_commands_do_not_keep_the_request_buffer_alive() {
 #[test]
 fn a_row_keeps_exactly_its_key_and_value_alive() {
     let buffer = Buffer::new();
-    let (mut machine, mut stored) = (Machine::new(), Stored(Vec::new()));
-    apply(&mut machine, &mut stored, &Command::Put(put(&buffer, 10)));
-    let Some(Change::Put { row, .. }) = stored.0.drain(..).next() else {
+    let (mut machine, command) = (Machine::new(), Command::Put(put(&buffer, 10)));
+    let changes = Store::default().apply(&mut machine, &command).changes;
+    let Some(Change::Put { row, .. }) = changes.into_iter().next() else {
         panic!("a put stores a row");
     };
     let decoded = Row::decode(&row.encode()).expect("freshly encoded bytes decode");

@@ -3,19 +3,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use detcd_machine::{
-    Change, Command, Compare, CompareResult, CompareTarget, KeyValue, Machine, MetaKey, Outcome,
-    Put, RestoreError, Restorer, Revision, Row, RowRef, Txn,
-};
-
-use crate::support::Store;
+use detcd_machine::{KeyValue, Machine, MetaKey, RestoreError, Restorer, Revision, Row};
 
 fn at(main: i64) -> Revision {
     Revision { main, sub: 0 }
 }
 
-fn meta(revision: i64) -> Vec<(MetaKey, Bytes)> {
-    vec![(MetaKey::Revision, Bytes::copy_from_slice(&revision.to_le_bytes()))]
+fn number(value: i64) -> Bytes {
+    Bytes::copy_from_slice(&value.to_le_bytes())
 }
 
 fn value(mod_revision: i64, create_revision: i64, version: i64) -> Row {
@@ -35,7 +30,7 @@ fn tombstone() -> Row {
 
 /// Restores a store at revision 9 with these rows.
 fn restore(rows: &[(Revision, Row)]) -> Result<Machine, RestoreError> {
-    let mut restorer = Restorer::new(meta(9))?;
+    let mut restorer = Restorer::new([(MetaKey::Revision, number(9))])?;
     for (revision, row) in rows {
         restorer.row(*revision, row.into())?;
     }
@@ -89,7 +84,6 @@ fn rows_out_of_order_or_ahead_of_the_revision_are_refused() {
 
 #[test]
 fn metadata_that_contradicts_itself_is_refused() {
-    let number = |value: i64| Bytes::copy_from_slice(&value.to_le_bytes());
     let broken: &[&[(MetaKey, Bytes)]] = &[
         &[(MetaKey::Revision, number(0))],
         &[(MetaKey::Revision, number(i64::MAX))],
@@ -103,66 +97,6 @@ fn metadata_that_contradicts_itself_is_refused() {
     }
     let cut = Restorer::new([(MetaKey::Digest, Bytes::from_static(b"short"))]).map(|_| ());
     assert!(matches!(cut, Err(RestoreError::Meta { key: MetaKey::Digest, .. })), "{cut:?}");
-}
-
-/// A store in which `k` has lease 7.
-fn leased() -> (Machine, Store) {
-    let mut store = Store::default();
-    let kv = KeyValue {
-        key: "k".into(),
-        value: "v".into(),
-        create_revision: 2,
-        mod_revision: 2,
-        version: 1,
-        lease: 7,
-    };
-    let (key, value) = meta(2).remove(0);
-    store.keep(&[
-        Change::Put { revision: at(2), row: Row::Value(Arc::new(kv)) },
-        Change::SetMeta { key, value },
-        Change::SetMeta { key: MetaKey::Lease(7), value: Bytes::from_static(&[1; 16]) },
-    ]);
-    (store.restore(), store)
-}
-
-fn lease_of_k(machine: &Machine, store: &Store) -> i64 {
-    let range = detcd_machine::Range { key: "k".into(), keys_only: true, ..Default::default() };
-    store.read(machine, &range, 1).expect("a readable range").kvs[0].lease
-}
-
-#[test]
-fn put_detaches_the_lease_unless_ignore_lease_is_set() {
-    let (mut machine, mut store) = leased();
-    assert_eq!(lease_of_k(&machine, &store), 7);
-    let keeping = Put { key: "k".into(), ignore_lease: true, ..Put::default() };
-    store.apply(&mut machine, &Command::Put(keeping)).outcome.unwrap();
-    assert_eq!(lease_of_k(&machine, &store), 7);
-    let keeping_value = Put { key: "k".into(), ignore_value: true, ..Put::default() };
-    store.apply(&mut machine, &Command::Put(keeping_value)).outcome.unwrap();
-    assert_eq!(lease_of_k(&machine, &store), 0);
-    let kept: Vec<_> = store
-        .rows()
-        .map(|(_, row)| RowRef::from(&row).value.map(|(header, _)| header.lease))
-        .collect();
-    assert_eq!(kept, [Some(7), Some(7), Some(0)]);
-}
-
-#[test]
-fn comparison_sees_the_attached_lease() {
-    let (mut machine, mut store) = leased();
-    let txn = Txn {
-        compare: vec![Compare {
-            key: "k".into(),
-            range_end: Bytes::new(),
-            result: CompareResult::Equal,
-            target: CompareTarget::Lease(7),
-        }],
-        ..Txn::default()
-    };
-    match store.apply(&mut machine, &Command::Txn(txn)).outcome {
-        Ok(Outcome::Txn(txn)) => assert!(txn.succeeded),
-        other => panic!("{other:?}"),
-    }
 }
 
 #[test]

@@ -8,8 +8,8 @@ use detcd_machine::{Change, Chunk, Machine, MetaKey, RangeReader, Requester, Rev
 
 use crate::support::Store;
 use crate::support::language::{
-    Words, bytes, keys, number, requester, show_alarm, show_auth, show_event, show_key, show_kv,
-    show_outcome, show_range,
+    Words, bytes, keys, number, requester, show_alarm, show_auth, show_event, show_kv,
+    show_outcome, show_range, text,
 };
 
 /// The machine on which a script runs.
@@ -24,14 +24,11 @@ struct Interpreter {
 impl Interpreter {
     fn answer(&mut self, line: &str) -> Vec<String> {
         let mut words = Words::new(line);
-        match line.split_whitespace().next().expect("a command") {
-            "get" => {
-                words.next();
-                match self.store.read(&self.machine, &words.range(), 2) {
-                    Ok(outcome) => show_range(&outcome),
-                    Err(rejection) => vec![format!("rejected: {rejection}")],
-                }
-            }
+        match words.next() {
+            "get" => match self.store.read(&self.machine, &words.range(), 2) {
+                Ok(outcome) => show_range(&outcome),
+                Err(rejection) => vec![format!("rejected: {rejection}")],
+            },
             "events" => {
                 self.shows_events = true;
                 Vec::new()
@@ -44,7 +41,6 @@ impl Interpreter {
             "restart" => self.restart(),
             "leases" => self.leases(),
             "prev" => {
-                words.next();
                 let key = bytes(words.next());
                 let revision = Revision { main: words.number(), sub: 0 };
                 match self.machine.previous(&key, revision) {
@@ -53,13 +49,11 @@ impl Interpreter {
                 }
             }
             "as" => {
-                words.next();
                 let by = requester(words.next(), self.machine.auth());
                 self.ask(&by, &mut words)
             }
-            "may" => self.ask(&Requester::Anonymous, &mut words),
             "users" => show_auth(self.machine.auth()),
-            _ => self.apply(&Requester::Anonymous, &mut words),
+            _ => self.ask(&Requester::Anonymous, &mut Words::new(line)),
         }
     }
 
@@ -99,7 +93,6 @@ impl Interpreter {
     }
 
     fn open(&mut self, words: &mut Words<'_>) -> Vec<String> {
-        words.next();
         let name = words.next().to_owned();
         match RangeReader::new(&self.machine, &words.range()) {
             Ok(reader) => {
@@ -112,7 +105,6 @@ impl Interpreter {
     }
 
     fn next(&mut self, words: &mut Words<'_>) -> Vec<String> {
-        words.next();
         let name = words.next();
         let keys_max = usize::try_from(words.number()).expect("a count");
         let Some(reader) = self.readers.get_mut(name) else {
@@ -133,7 +125,6 @@ impl Interpreter {
     }
 
     fn step(&mut self, words: &mut Words<'_>) -> Vec<String> {
-        words.next();
         let keys_max = usize::try_from(words.number()).expect("a count");
         let pinned = words.maybe().map(number);
         let digest = self.machine.digest();
@@ -159,7 +150,7 @@ impl Interpreter {
         let rows = self.store.rows().map(|(revision, row)| {
             let row = match row {
                 Row::Value(kv) => show_kv(&kv),
-                Row::Tombstone { key } => format!("{} deleted", show_key(&key)),
+                Row::Tombstone { key } => format!("{} deleted", text(&key)),
             };
             format!("{}.{} {row}", revision.main, revision.sub)
         });
@@ -168,14 +159,13 @@ impl Interpreter {
 
     fn leases(&self) -> Vec<String> {
         let leases = self.machine.leases().iter().map(|(id, lease)| {
-            let keys: Vec<_> = lease.keys().map(|key| show_key(key)).collect();
+            let keys: Vec<_> = lease.keys().map(|key| text(key)).collect();
             format!("{id}: {} of {} s [{}]", lease.time_left(), lease.ttl, keys.join(" "))
         });
         leases.collect()
     }
 
     fn remove_member(&mut self, words: &mut Words<'_>) -> Vec<String> {
-        words.next();
         let id = words.number().cast_unsigned();
         let changes = self.machine.remove_members(&[id]);
         self.store.keep(&changes);

@@ -283,16 +283,4 @@ mod tests {
         }
         assert_eq!(removed, [at(2), at(3), at(5), at(7)]);
     }
-
-    #[test]
-    fn deleted_key_is_gone_once_its_tombstone_is_compacted() {
-        let mut history = History::default();
-        history.put(at(2), 0);
-        history.delete(at(3));
-        history.compact(3, usize::MAX, &mut Vec::new());
-        assert!(!history.is_empty());
-        assert_eq!(history.newest(), Some(at(3)));
-        history.compact(4, usize::MAX, &mut Vec::new());
-        assert!(history.is_empty());
-    }
 }

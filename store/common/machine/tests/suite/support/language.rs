@@ -291,10 +291,6 @@ pub(crate) fn show_kv(kv: &KeyValue) -> String {
     line + ")"
 }
 
-pub(crate) fn show_key(key: &[u8]) -> String {
-    text(key)
-}
-
 pub(crate) fn show_range(outcome: &RangeOutcome) -> Vec<String> {
     let more = if outcome.more { ", more" } else { "" };
     let mut lines = vec![format!("count {}{more}", outcome.count)];
