@@ -31,12 +31,17 @@ fn prepared(disk: &SimDisk) -> Arc<dyn File> {
     file
 }
 
+fn disk_with_file(seed: u64) -> (SimDisk, Arc<dyn File>) {
+    let disk = disk(seed);
+    let file = prepared(&disk);
+    (disk, file)
+}
+
 #[test]
 fn any_subset_of_unsynced_sectors_may_survive_a_power_loss() {
     let mut survived = [0; 8];
     for seed in 0..200 {
-        let disk = disk(seed);
-        let file = prepared(&disk);
+        let (disk, file) = disk_with_file(seed);
         file.write_at(0, &[2; 1536]).unwrap();
         assert_eq!(disk.durable_bytes("f").unwrap(), [1; 1536]);
         assert_eq!(disk.pending_sectors("f"), 3);
@@ -57,8 +62,7 @@ fn any_subset_of_unsynced_sectors_may_survive_a_power_loss() {
 fn any_version_of_a_sector_since_the_sync_may_survive_a_power_loss() {
     let mut survived = [false; 5];
     for seed in 0..400 {
-        let disk = disk(seed);
-        let file = prepared(&disk);
+        let (disk, file) = disk_with_file(seed);
         for version in 2..=4 {
             file.write_at(0, &[version; 512]).unwrap();
         }
@@ -72,8 +76,7 @@ fn any_version_of_a_sector_since_the_sync_may_survive_a_power_loss() {
 
 #[test]
 fn a_byte_that_was_changed_and_changed_back_is_at_risk() {
-    let disk = disk(1);
-    let file = prepared(&disk);
+    let (disk, file) = disk_with_file(1);
     file.write_at(7, &[2]).unwrap();
     file.write_at(7, &[1]).unwrap();
     assert_eq!(disk.at_risk("f", 512), Some(7));
@@ -81,8 +84,7 @@ fn a_byte_that_was_changed_and_changed_back_is_at_risk() {
 
 #[test]
 fn a_kill_loses_nothing_and_makes_old_handles_fail() {
-    let disk = disk(1);
-    let file = prepared(&disk);
+    let (disk, file) = disk_with_file(1);
     let mount = disk.mount();
     file.write_at(0, &[2; 10]).unwrap();
     disk.kill();
@@ -95,8 +97,7 @@ fn a_kill_loses_nothing_and_makes_old_handles_fail() {
 
 #[test]
 fn a_removed_file_lives_as_long_as_its_handle() {
-    let disk = disk(1);
-    let file = prepared(&disk);
+    let (disk, file) = disk_with_file(1);
     disk.mount().remove("f").unwrap();
     disk.mount().sync_dir().unwrap();
     assert_eq!(read(&file), [1; 1536]);
@@ -108,8 +109,7 @@ fn a_removed_file_lives_as_long_as_its_handle() {
 
 #[test]
 fn data_of_a_failed_sync_is_lost_despite_a_later_sync() {
-    let disk = disk(1);
-    let file = prepared(&disk);
+    let (disk, file) = disk_with_file(1);
     disk.set_faults(|faults| drop(faults.fails.insert(Call::Sync, Aim::next(""))));
     file.write_at(0, &[2; 512]).unwrap();
     assert!(file.sync().is_err());
@@ -122,8 +122,7 @@ fn data_of_a_failed_sync_is_lost_despite_a_later_sync() {
 
 #[test]
 fn faults_hit_the_files_they_are_meant_for() {
-    let disk = disk(1);
-    let file = prepared(&disk);
+    let (disk, file) = disk_with_file(1);
     let other = disk.mount().open("other", true).unwrap();
     disk.set_faults(|faults| {
         faults.fails.insert(Call::Read, Aim::next("f"));
@@ -144,8 +143,7 @@ fn faults_hit_the_files_they_are_meant_for() {
 
 #[test]
 fn space_runs_out_and_comes_back() {
-    let disk = disk(1);
-    let file = prepared(&disk);
+    let (disk, file) = disk_with_file(1);
     disk.set_faults(|faults| faults.capacity_bytes = Some(2048));
     file.write_at(1536, &[0; 512]).unwrap();
     let full = |result: std::io::Result<()>| result.err().map(|error| error.kind());
@@ -158,8 +156,7 @@ fn space_runs_out_and_comes_back() {
 
 #[test]
 fn sectors_break_bits_flip_and_writes_go_astray() {
-    let disk = disk(1);
-    let file = prepared(&disk);
+    let (disk, file) = disk_with_file(1);
     disk.break_sector("f", 1).unwrap();
     assert!(file.read_at(500, &mut [0; 20]).is_err());
     file.read_at(0, &mut [0; 512]).unwrap();
@@ -177,8 +174,7 @@ fn sectors_break_bits_flip_and_writes_go_astray() {
 
 #[test]
 fn a_misdirected_write_records_whether_later_data_was_synced() {
-    let disk = disk(1);
-    let file = prepared(&disk);
+    let (disk, file) = disk_with_file(1);
     let astray = || disk.astray().into_iter().next_back().expect("a write went astray");
     let go_astray = |files: &str| {
         disk.set_faults(|faults| faults.write_misdirected = Aim::next(files));
@@ -231,8 +227,7 @@ fn a_misdirected_write_records_whether_later_data_was_synced() {
 
 #[test]
 fn misplacing_a_sector_durably_overwrites_the_target() {
-    let disk = disk(1);
-    let file = prepared(&disk);
+    let (disk, file) = disk_with_file(1);
     file.write_at(0, &[[1; 512], [2; 512], [3; 512]].concat()).unwrap();
     file.sync().unwrap();
     file.write_at(1024, &[4; 512]).unwrap();
@@ -258,8 +253,7 @@ fn a_new_disk_has_nothing_of_the_old_one() {
 #[test]
 fn power_is_lost_at_the_chosen_operation() {
     for operation in 1..=4 {
-        let disk = disk(operation);
-        let file = prepared(&disk);
+        let (disk, file) = disk_with_file(operation);
         disk.power_loss_at(operation);
         let done = (1..=4).take_while(|_| file.write_at(0, &[2; 512]).is_ok()).count();
         assert_eq!(done as u64, operation - 1);
@@ -292,8 +286,7 @@ fn power_is_lost_in_the_chosen_call_of_the_chosen_files() {
 #[test]
 fn every_call_can_be_made_to_fail_without_effect() {
     for call in Call::ALL {
-        let disk = disk(1);
-        let file = prepared(&disk);
+        let (disk, file) = disk_with_file(1);
         let mount = disk.mount();
         let names = disk.names();
         disk.set_faults(|faults| drop(faults.fails.insert(call, Aim::next(""))));
@@ -366,15 +359,10 @@ fn calls_and_faults_are_counted_by_file_name_pattern() {
 fn counters_count() {
     let disk = disk(1);
     drop(prepared(&disk));
-    let expected = Counters {
-        operations: 4,
-        writes: 1,
-        writes_astray: 0,
-        bytes_written: 1536,
-        syncs: 2,
-        crashes: 0,
-    };
-    assert_eq!(disk.counters(), expected);
+    let Counters { operations, writes, writes_astray, bytes_written, syncs, crashes } =
+        disk.counters();
+    assert_eq!((operations, writes, bytes_written, syncs), (4, 1, 1536, 2));
+    assert_eq!((writes_astray, crashes), (0, 0));
 }
 
 #[test]

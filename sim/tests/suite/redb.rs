@@ -41,10 +41,6 @@ impl StorageBackend for Backend {
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         self.0.write_at(offset, data)
     }
-
-    fn close(&self) -> io::Result<()> {
-        Ok(())
-    }
 }
 
 fn open(disk: &SimDisk) -> Result<Database, DatabaseError> {

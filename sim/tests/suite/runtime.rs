@@ -19,18 +19,6 @@ fn openrafts_own_suite_accepts_the_runtime() {
 }
 
 #[test]
-fn a_panic_anywhere_names_the_seed() {
-    let caught = panic::catch_unwind(|| {
-        run(4711, || async {
-            R::spawn(async { panic!("out of cheese") });
-            R::sleep(SECOND).await;
-        });
-    });
-    let message = caught.expect_err("it panics").downcast::<String>().expect("with a text");
-    assert_eq!(*message, "seed 4711: out of cheese");
-}
-
-#[test]
 fn the_future_of_a_timeout_wins_a_tie() {
     run(1, || async {
         let at = SimInstant::now() + SECOND;

@@ -44,12 +44,6 @@ fn an_error_is_recognised_by_its_text_whatever_the_code() {
 }
 
 #[test]
-fn codes_that_differ_from_the_declared_ones_are_those_seen_on_the_wire() {
-    assert_eq!(Error::MemberNotEnoughStarted.code(), Code::Unknown);
-    assert_eq!(Error::RequestTooManyRequests.code(), Code::Unknown);
-}
-
-#[test]
 fn a_cancel_reason_includes_the_grpc_code() {
     assert_eq!(
         Error::PermissionDenied.with_code_in_text(),

@@ -119,9 +119,10 @@ proptest! {
 }
 
 #[test]
-fn trees_of_several_levels_are_read_back() {
-    for count in [0, 1, 100, 10_000, 200_000] {
-        let content = numbered(count, b"0123456789012345678901234567890123456789");
+fn trees_of_several_levels_and_values_of_many_pages_are_read_back() {
+    for (count, size) in [(0, 40), (1, 40), (100, 40), (10_000, 40), (200_000, 40), (3, 1_500_000)]
+    {
+        let content = numbered(count, &Vec::from_iter((b'0'..=b'9').cycle().take(size)));
         assert_eq!(read(&write(&content)).unwrap(), content);
     }
 }
@@ -144,12 +145,6 @@ fn keys_larger_than_a_page_are_read_back() {
         let content = Content::from([(b"authUsers".to_vec(), entries)]);
         assert_eq!(read(&write(&content)).unwrap(), content);
     }
-}
-
-#[test]
-fn a_value_larger_than_many_pages_is_read_back() {
-    let content = numbered(3, &vec![7; 1_500_000]);
-    assert_eq!(read(&write(&content)).unwrap(), content);
 }
 
 #[test]
@@ -191,21 +186,8 @@ fn a_file_of_etcd_is_read() {
     let file = include_bytes!("etcd-3.6.14.db");
     let found = read(file).unwrap();
     let names: Vec<&str> = found.keys().map(|name| std::str::from_utf8(name).unwrap()).collect();
-    assert_eq!(
-        names,
-        [
-            "alarm",
-            "auth",
-            "authRoles",
-            "authUsers",
-            "cluster",
-            "key",
-            "lease",
-            "members",
-            "members_removed",
-            "meta",
-        ]
-    );
+    let expected = "alarm auth authRoles authUsers cluster key lease members members_removed meta";
+    assert_eq!(names.join(" "), expected);
     assert_eq!(found[&b"authUsers"[..]].keys().collect::<Vec<_>>(), [b"u"]);
     assert_eq!(found[&b"lease"[..]].len(), 1);
     assert_eq!(found[&b"meta"[..]][&b"storageVersion"[..]], b"3.6.0");

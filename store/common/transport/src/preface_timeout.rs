@@ -62,20 +62,15 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_connection_without_a_preface_times_out() {
-        let (_silent, connection) = duplex(64);
-        let mut opening = PrefaceTimeout::new(Box::new(connection), Box::pin(ready(())));
-        let error = opening.read(&mut [0; 8]).await.unwrap_err();
-        assert_eq!(error.kind(), io::ErrorKind::TimedOut);
-    }
-
-    #[tokio::test]
-    async fn a_connection_with_a_partial_preface_times_out() {
-        let (mut slow, connection) = duplex(64);
-        slow.write_all(b"PRI * HTTP/2.0").await.unwrap();
-        let mut opening = PrefaceTimeout::new(Box::new(connection), Box::pin(ready(())));
-        assert_eq!(opening.read(&mut [0; 64]).await.unwrap(), 14);
-        assert_eq!(opening.read(&mut [0; 64]).await.unwrap_err().kind(), io::ErrorKind::TimedOut);
+    async fn a_connection_without_a_whole_preface_times_out() {
+        for sent in [&b""[..], b"PRI * HTTP/2.0"] {
+            let (mut slow, connection) = duplex(64);
+            slow.write_all(sent).await.unwrap();
+            let mut opening = PrefaceTimeout::new(Box::new(connection), Box::pin(ready(())));
+            let mut received = Vec::new();
+            let error = opening.read_to_end(&mut received).await.unwrap_err();
+            assert_eq!((&received[..], error.kind()), (sent, io::ErrorKind::TimedOut));
+        }
     }
 
     #[tokio::test]

@@ -1,5 +1,7 @@
 use std::process::{Command, Stdio};
 
+use tracing_subscriber::fmt::MakeWriter as _;
+
 use super::pki::{Authority, Issued};
 use super::*;
 
@@ -107,30 +109,16 @@ async fn keys_of_all_formats_work() {
     }
 }
 
-#[derive(Clone, Default)]
-struct Log(Arc<Mutex<Vec<u8>>>);
-
-impl io::Write for Log {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        io::Write::write(&mut *self.0.lock().unwrap(), bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
 #[tokio::test]
 async fn only_a_short_rsa_key_causes_a_warning() {
     // Files are loaded on another thread, which only the global subscriber hears.
-    let log = Log::default();
-    let writer = log.clone();
-    tracing_subscriber::fmt().with_writer(move || writer.clone()).init();
+    static LOG: Mutex<Vec<u8>> = Mutex::new(Vec::new());
+    tracing_subscriber::fmt().with_writer(|| LOG.make_writer()).init();
     for (bits, warnings) in [(2048, 0), (1024, 1)] {
         let key = openssl(&format!("genpkey -algorithm RSA -pkeyopt rsa_keygen_bits:{bits}"), "");
         let certificate = openssl("req -x509 -new -key /dev/stdin -subj /CN=a -days 30", &key);
         assert_eq!(problem(certificate, key).await, None);
-        let text = String::from_utf8(log.0.lock().unwrap().clone()).unwrap();
+        let text = String::from_utf8(LOG.lock().unwrap().clone()).unwrap();
         let about_key = text.lines().filter(|line| line.contains("a.key: the RSA key has only"));
         let found =
             about_key.filter(|line| line.contains("WARN") && line.contains("RUSTSEC-2023-0071"));

@@ -1,10 +1,8 @@
 //! The real gRPC stack over simulated connections.
 
 use std::future::{Ready, ready};
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use detcd_api::codec::Codec;
@@ -15,7 +13,7 @@ use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::watch_server::{Watch, WatchServer};
 use detcd_runtime::tasks::Tasks;
 use detcd_transport::{self as transport, Handler, KeepAlive, Server, ServerOptions};
-use futures_util::stream::{self, BoxStream, StreamExt};
+use futures_util::stream::{self, BoxStream, Stream, StreamExt};
 use openraft_rt::AsyncRuntime;
 use sim::network::{LinkOptions, NetworkOptions};
 use sim::trace::Digest;
@@ -175,30 +173,25 @@ fn a_request_and_its_answer_are_one_segment_each() {
     });
 }
 
-/// A request stream that signals its drop through a oneshot channel.
-struct Requests {
-    left: BoxStream<'static, rpc::WatchRequest>,
-    _dropped: oneshot::Sender<()>,
-}
-
 /// A request stream with `creations` create requests and, if `asks_for_progress`, a progress request. It stays open
 /// afterwards. The receiver learns when the stream is dropped.
-fn requests(creations: usize, asks_for_progress: bool) -> (Requests, oneshot::Receiver<()>) {
+fn requests(
+    creations: usize,
+    asks_for_progress: bool,
+) -> (impl Stream<Item = rpc::WatchRequest>, oneshot::Receiver<()>) {
     let request = |request_union| rpc::WatchRequest { request_union: Some(request_union) };
     let creation = request(RequestUnion::CreateRequest(rpc::WatchCreateRequest::default()));
     let progress = request(RequestUnion::ProgressRequest(rpc::WatchProgressRequest {}));
     let some = stream::iter(vec![creation; creations])
         .chain(stream::iter(asks_for_progress.then_some(progress)));
     let (sender, receiver) = oneshot::channel();
-    (Requests { left: some.chain(stream::pending()).boxed(), _dropped: sender }, receiver)
-}
-
-impl stream::Stream for Requests {
-    type Item = rpc::WatchRequest;
-
-    fn poll_next(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        self.left.poll_next_unpin(task)
-    }
+    (
+        some.chain(stream::pending()).map(move |request| {
+            let _held = &sender;
+            request
+        }),
+        receiver,
+    )
 }
 
 /// Opens a watch with three create requests and reads at most `read_max` responses. Returns how many responses came,

@@ -6,7 +6,7 @@ use tonic::Code;
 
 use crate::relay::Relay;
 use crate::user::{User, watch_from};
-use crate::world::{Member, grpc_proxy, page, until_own_metric};
+use crate::world::{Member, grpc_proxy, page, proxied, until_own_metric};
 
 #[tokio::test]
 async fn responses_are_not_shared_between_auth_tokens() {
@@ -51,8 +51,7 @@ async fn responses_are_not_shared_between_auth_tokens() {
 
 #[tokio::test]
 async fn a_deleted_user_loses_shared_watches_and_cached_reads() {
-    let member = Member::start().await;
-    let (proxy, nobody) = grpc_proxy(&member.address, "--cache-ttl=1h").await;
+    let (member, proxy, nobody) = proxied("--cache-ttl=1h").await;
     // Changes go through another proxy, so that the first one cannot see them.
     let (_other, direct) = grpc_proxy(&member.address, "--cache-ttl=0").await;
     let mut auth = direct.client.auth();

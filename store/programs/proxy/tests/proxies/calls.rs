@@ -9,7 +9,7 @@ use tonic::Code;
 use crate::daemon::{PATIENCE, eventually};
 use crate::relay::Relay;
 use crate::user::User;
-use crate::world::{Member, grpc_proxy, page, until_own_metric};
+use crate::world::{Member, grpc_proxy, page, proxied, until_own_metric};
 
 async fn members(user: &User) -> Vec<String> {
     let list = user.client.cluster().member_list(MemberListRequest::default()).await.unwrap();
@@ -18,9 +18,8 @@ async fn members(user: &User) -> Vec<String> {
 
 #[tokio::test]
 async fn calls_streams_and_errors_are_forwarded_within_the_limits() {
-    let member = Member::start().await;
     let flags = "--advertise-client-url= --max-send-bytes=100 --max-recv-bytes=100000";
-    let (_proxy, user) = grpc_proxy(&member.address, flags).await;
+    let (member, _proxy, user) = proxied(flags).await;
     assert_eq!(members(&user).await, [format!("http://{}", member.address)]);
     let mut snapshot = user.client.maintenance().snapshot(SnapshotRequest {}).await.unwrap();
     let mut bytes = 0;
@@ -38,8 +37,7 @@ async fn calls_streams_and_errors_are_forwarded_within_the_limits() {
 
 #[tokio::test]
 async fn unread_streams_do_not_block_other_clients() {
-    let member = Member::start().await;
-    let (proxy, user) = grpc_proxy(&member.address, "").await;
+    let (_member, proxy, user) = proxied("").await;
     for key in 0..4 {
         user.put(&key.to_string(), &"v".repeat(1 << 20)).await.unwrap();
     }
@@ -81,8 +79,7 @@ async fn auto_sync_finds_further_endpoints() {
 
 #[tokio::test]
 async fn serializable_reads_are_cached_until_a_write_through_the_proxy() {
-    let member = Member::start().await;
-    let (proxy, user) = grpc_proxy(&member.address, "--cache-ttl=1h").await;
+    let (member, proxy, user) = proxied("--cache-ttl=1h").await;
     let (_other, uncached) = grpc_proxy(&member.address, "--cache-ttl=0").await;
     assert_eq!(user.cached().await.unwrap() + &uncached.cached().await.unwrap(), "");
     member.user().await.put("a", "1").await.unwrap();
@@ -104,8 +101,7 @@ async fn serializable_reads_are_cached_until_a_write_through_the_proxy() {
 
 #[tokio::test]
 async fn renewals_of_a_lease_are_combined() {
-    let member = Member::start().await;
-    let (_proxy, user) = grpc_proxy(&member.address, "").await;
+    let (member, _proxy, user) = proxied("").await;
     user.grant(1).await;
     assert_eq!(user.renew([1, 2].repeat(50)).await.unwrap(), [600, 0].repeat(50));
     let metrics = page(&member.address, "/metrics").await;

@@ -18,7 +18,7 @@ use tower_service::Service as _;
 
 use crate::daemon::{PATIENCE, eventually};
 use crate::user::User;
-use crate::world::{Member, grpc_proxy, page};
+use crate::world::{Member, grpc_proxy, page, proxied};
 
 const MIB: usize = 1 << 20;
 /// The cache leaves 6 MiB to the clients.
@@ -54,8 +54,7 @@ async fn until_free(proxy: &Proxy) {
 
 #[tokio::test]
 async fn a_result_beyond_the_budget_is_refused_but_can_be_streamed() {
-    let member = Member::start().await;
-    let (proxy, user) = grpc_proxy(&member.address, BUDGET).await;
+    let (_member, proxy, user) = proxied(BUDGET).await;
     fill(&user, 8).await;
     let refusal = user.all().await.map(drop).unwrap_err();
     assert_eq!(refusal.code(), Code::ResourceExhausted);
@@ -71,8 +70,7 @@ async fn a_result_beyond_the_budget_is_refused_but_can_be_streamed() {
 
 #[tokio::test]
 async fn the_results_of_a_write_and_its_events_may_exceed_the_budget() {
-    let member = Member::start().await;
-    let (proxy, user) = grpc_proxy(&member.address, BUDGET).await;
+    let (_member, proxy, user) = proxied(BUDGET).await;
     let start_revision = fill(&user, 8).await + 1;
     let (key, range_end) = (Bytes::from("k"), Bytes::from("l"));
     let create = WatchCreateRequest::key(key.clone());
@@ -152,8 +150,7 @@ async fn waiting_reads_that_fill_the_room_of_calls_do_not_block_each_other() {
 
 #[tokio::test]
 async fn unread_watches_stay_within_the_budget_and_lose_nothing() {
-    let member = Member::start().await;
-    let (proxy, careless) = grpc_proxy(&member.address, BUDGET).await;
+    let (_member, proxy, careless) = proxied(BUDGET).await;
     let mut unread = Vec::new();
     for _ in 0..8 {
         unread.push(careless.watch(0).await);
@@ -171,8 +168,7 @@ async fn unread_watches_stay_within_the_budget_and_lose_nothing() {
 
 #[tokio::test]
 async fn a_client_with_too_many_streams_can_still_write_and_renew_its_lease() {
-    let member = Member::start().await;
-    let (proxy, careless) = grpc_proxy(&member.address, BUDGET).await;
+    let (_member, proxy, careless) = proxied(BUDGET).await;
     careless.grant(7).await;
     let mut streams = Vec::new();
     for _ in 0..600 {
@@ -216,8 +212,7 @@ async fn a_new_watcher_waits_for_room_in_the_proxy_and_in_the_member() {
 
 #[tokio::test]
 async fn a_flood_of_writes_queues_in_the_proxy() {
-    let member = Member::start().await;
-    let (proxy, careless) = grpc_proxy(&member.address, "--memory-budget-bytes=1073741824").await;
+    let (_member, proxy, careless) = proxied("--memory-budget-bytes=1073741824").await;
     let value = "v".repeat(MIB / 4);
     careless.put("a", &value).await.unwrap();
     assert_eq!(slowed(&proxy, "writes").await, 0);

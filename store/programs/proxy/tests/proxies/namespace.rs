@@ -5,13 +5,12 @@ use detcd_api::v3electionpb::{CampaignRequest, LeaderRequest, ProclaimRequest, R
 use detcd_api::v3lockpb::{LockRequest, UnlockRequest};
 use tonic::Code;
 
-use crate::world::{Member, grpc_proxy};
+use crate::world::proxied;
 
 #[tokio::test]
 async fn keys_outside_the_namespace_are_out_of_reach() {
-    let member = Member::start().await;
-    let ((_proxy, user), outside) =
-        (grpc_proxy(&member.address, "--namespace=n/").await, member.user().await);
+    let (member, _proxy, user) = proxied("--namespace=n/").await;
+    let outside = member.user().await;
     let mut watch = user.watch(0).await;
     user.grant(1).await;
     for (user, key) in [(&outside, "a"), (&outside, "n0"), (&user, "k")] {
@@ -50,9 +49,8 @@ async fn keys_outside_the_namespace_are_out_of_reach() {
 
 #[tokio::test]
 async fn locks_and_elections_lie_in_the_namespace() {
-    let member = Member::start().await;
-    let ((_proxy, user), outside) =
-        (grpc_proxy(&member.address, "--namespace=n/").await, member.user().await);
+    let (member, _proxy, user) = proxied("--namespace=n/").await;
+    let outside = member.user().await;
     let (mut lock, mut election) = (user.client.lock(), user.client.election());
     user.grant(1).await;
     let key = lock.lock(LockRequest { name: "l".into(), lease: 1 }).await.unwrap().into_inner().key;

@@ -10,12 +10,11 @@ use tonic::Code;
 
 use crate::relay::Relay;
 use crate::user::{User, watch_from};
-use crate::world::{Member, grpc_proxy, until_own_metric};
+use crate::world::{Member, grpc_proxy, proxied, until_own_metric};
 
 #[tokio::test]
 async fn watchers_share_one_watch_and_keep_their_own_start() {
-    let member = Member::start().await;
-    let (proxy, user) = grpc_proxy(&member.address, "").await;
+    let (member, proxy, user) = proxied("").await;
     let mut watches = vec![(2, user.watch(0).await), (2, user.watch(0).await)];
     user.put("a", "").await.unwrap();
     until_own_metric(&proxy, "events_coalescing", 1).await;
@@ -66,8 +65,7 @@ async fn no_event_is_lost_or_repeated_while_watchers_join_and_endpoints_fail() {
 
 #[tokio::test]
 async fn a_slow_client_delays_nobody_and_catches_up() {
-    let member = Member::start().await;
-    let (proxy, user) = grpc_proxy(&member.address, "").await;
+    let (_member, proxy, user) = proxied("").await;
     let other = User::at(&proxy.address).await;
     let (mut slow, mut fast) = (other.watch(0).await, user.watch(0).await);
     until_own_metric(&proxy, "watchers_coalescing", 1).await;
@@ -82,8 +80,7 @@ async fn a_slow_client_delays_nobody_and_catches_up() {
 
 #[tokio::test]
 async fn ids_progress_and_compaction_concern_only_their_watcher() {
-    let member = Member::start().await;
-    let (proxy, user) = grpc_proxy(&member.address, "").await;
+    let (_member, proxy, user) = proxied("").await;
     user.put("a", "").await.unwrap();
     let (mut other, mut watch) = (user.watch(0).await, user.watch(0).await);
     let progress = || RequestUnion::ProgressRequest(WatchProgressRequest {});
@@ -110,8 +107,7 @@ async fn ids_progress_and_compaction_concern_only_their_watcher() {
 
 #[tokio::test]
 async fn a_watcher_in_the_future_does_not_block_the_progress_of_others() {
-    let member = Member::start().await;
-    let (_proxy, user) = grpc_proxy(&member.address, "").await;
+    let (member, _proxy, user) = proxied("").await;
     let (_future, mut current) = (user.watch(2).await, user.watch(0).await);
     let told = current.ask(RequestUnion::ProgressRequest(WatchProgressRequest {})).await;
     assert_eq!((told.watch_id, told.header.unwrap().revision), (-1, 1));

@@ -60,6 +60,13 @@ pub(crate) async fn grpc_proxy(endpoints: &str, flags: &str) -> (Proxy, User) {
     (proxy, user)
 }
 
+/// Starts a member with default settings, and a gRPC proxy in front of it.
+pub(crate) async fn proxied(flags: &str) -> (Member, Proxy, User) {
+    let member = Member::start().await;
+    let (proxy, user) = grpc_proxy(&member.address, flags).await;
+    (member, proxy, user)
+}
+
 /// GETs `path` and returns the raw HTTP response, including the status line and headers.
 pub(crate) async fn page(address: &str, path: &str) -> String {
     let (mut stream, mut text) = (TcpStream::connect(address).await.unwrap(), String::new());
