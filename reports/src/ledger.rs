@@ -28,20 +28,3 @@ impl AddAssign<&Self> for Ledger {
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::Ledger;
-
-    #[test]
-    fn adding_ledgers_sums_counts_and_keeps_the_largest_limits() {
-        let ledger = |kills, drift| Ledger {
-            counts: [("kills".to_owned(), kills)].into(),
-            limits: [("drift".to_owned(), drift)].into(),
-        };
-        let mut sum = Ledger::default();
-        sum += &ledger(2, 90);
-        sum += &ledger(3, 50);
-        assert_eq!(sum, ledger(5, 90));
-    }
-}

@@ -52,14 +52,3 @@ fn general(reason: &str) -> String {
     }
     out
 }
-
-#[cfg(test)]
-mod tests {
-    use super::general;
-
-    #[test]
-    fn numbers_in_reasons_are_replaced_by_n() {
-        assert_eq!(general("member 12 was down already"), "member N was down already");
-        assert_eq!(general("it changed nothing"), "it changed nothing");
-    }
-}

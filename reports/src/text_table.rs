@@ -69,7 +69,7 @@ fn split(text: &str, letters: usize) -> (&str, &str) {
 
 #[cfg(test)]
 mod tests {
-    use super::{wrap, wrapped};
+    use super::wrap;
 
     #[test]
     fn cells_are_cut_between_words_or_where_a_word_is_too_long() {
@@ -77,14 +77,5 @@ mod tests {
         assert_eq!(wrap("get(k1) at member 2", 8), ["get(k1)", "at", "member 2"]);
         assert_eq!(wrap("0123456789abc d", 8), ["01234567", "89abc d"]);
         assert_eq!(wrap("", 8), [""]);
-    }
-
-    #[test]
-    fn wrapped_columns_stay_aligned() {
-        let lines = [["", "one", "two"], ["*", "a b c d e", "f"], ["", "", "g"]];
-        let lines = lines.map(|line| line.map(str::to_owned).to_vec());
-        let mut out = String::new();
-        wrapped(&mut out, &lines, 5);
-        assert_eq!(out, "     one    two\n  *  a b c  f\n     d e\n            g\n");
     }
 }

@@ -147,18 +147,11 @@ fn every_row_has_a_short_line_and_files_that_exist() {
 }
 
 #[test]
-fn every_row_of_grpc_has_a_test() {
-    let untested = rows()
-        .into_iter()
-        .filter(|row| row.table == "grpc.md" && tests(&row.covered_by).is_empty());
-    let untested: Vec<String> = untested.map(|row| row.id).collect();
-    assert_eq!(untested, Vec::<String>::new());
-}
-
-#[test]
-fn every_requirement_has_a_test_or_a_reason() {
-    let open = rows().into_iter().filter(|row| row.table != BREAKAGES && row.covered_by == "-");
-    assert_eq!(open.map(|row| row.id).collect::<Vec<_>>(), Vec::<String>::new());
+fn every_requirement_has_a_test_or_outside_grpc_a_reason() {
+    for Row { table, id, covered_by, .. } in rows() {
+        assert!(table == BREAKAGES || covered_by != "-", "{table}: {id} has no test and no reason");
+        assert!(table != "grpc.md" || !tests(&covered_by).is_empty(), "{table}: {id} has no test");
+    }
 }
 
 #[test]

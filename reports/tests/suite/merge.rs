@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use reports::{
-    Counts, Finding, Ledger, MergeError, Origin, Results, ResultsError, ResultsWriter, Run, Shard,
-    SparedSteps, Verdict, merge, spared_steps,
+    Campaign, Counts, Finding, Ledger, MergeError, Origin, Results, ResultsError, ResultsWriter,
+    Run, Shard, SparedSteps, Verdict, merge, spared_steps,
 };
 
 fn run(seed: u64, digest: &str) -> Run {
@@ -44,6 +44,11 @@ fn folder(name: &str) -> PathBuf {
     folder
 }
 
+fn two_files(name: &str) -> [PathBuf; 2] {
+    let folder = folder(name);
+    ["one.jsonl", "two.jsonl"].map(|file| folder.join(file))
+}
+
 fn write(path: &Path, origin: &Origin, seeds: &[u64], ends: bool) {
     let mut writer = ResultsWriter::create(path, origin).expect("the folder is writable");
     for seed in seeds {
@@ -54,24 +59,21 @@ fn write(path: &Path, origin: &Origin, seeds: &[u64], ends: bool) {
     }
 }
 
-fn read(paths: &[&Path]) -> Vec<(PathBuf, Results)> {
-    paths
-        .iter()
-        .map(|path| (path.to_path_buf(), Results::read(path).expect("the results file is valid")))
-        .collect()
+fn merged(paths: &[&Path]) -> Result<Campaign, MergeError> {
+    let read = |path: &&Path| (path.to_path_buf(), Results::read(path).expect("the file is valid"));
+    merge(&Vec::from_iter(paths.iter().map(read)))
 }
 
 #[test]
 fn the_merged_command_omits_shard_options() {
-    let folder = folder("command");
-    let path = folder.join("one.jsonl");
+    let path = folder("command").join("one.jsonl");
     let shard = Shard::new(0, 2).unwrap();
     let command = |own: &str| format!("cargo sim -- --jobs 2{own} swarm --seeds 0..6");
     let told = |own: &str| {
         let mut origin = origin(shard);
         origin.command = command(own);
         write(&path, &origin, &[0], true);
-        merge(&read(&[&path])).unwrap().command
+        merged(&[&path]).unwrap().command
     };
     assert_eq!(told(" --report-dir a/0 --shard 0/2"), command(""));
     assert_eq!(told(" --shard=0/2 --no-rerun"), command(" --no-rerun"));
@@ -79,12 +81,11 @@ fn the_merged_command_omits_shard_options() {
 
 #[test]
 fn shards_make_the_campaign_that_one_process_would_have_made() {
-    let folder = folder("shards");
-    let (one, two) = (folder.join("one.jsonl"), folder.join("two.jsonl"));
+    let [one, two] = two_files("shards");
     // A file lists runs in the order of completion, which may differ from the order of seeds.
     write(&one, &origin(Shard::new(0, 2).unwrap()), &[4, 0, 2], true);
     write(&two, &origin(Shard::new(1, 2).unwrap()), &[1, 3, 5], true);
-    let campaign = merge(&read(&[&two, &one])).unwrap();
+    let campaign = merged(&[&two, &one]).unwrap();
     let seeds: Vec<u64> = campaign.runs().map(|run| run.seed).collect();
     assert_eq!(seeds, [0, 1, 2, 3, 4, 5]);
     assert_eq!(campaign.counts().acknowledged, 75);
@@ -99,15 +100,14 @@ fn shards_make_the_campaign_that_one_process_would_have_made() {
     let reason = "member N was down".to_owned();
     assert_eq!(spared, [SparedSteps { kind: "kill".to_owned(), reason, runs: 6, times: 12 }]);
     // A file that is given twice counts once.
-    assert_eq!(merge(&read(&[&one, &two, &one])).unwrap().runs().count(), 6);
+    assert_eq!(merged(&[&one, &two, &one]).unwrap().runs().count(), 6);
 }
 
 #[test]
 fn a_missing_or_unfinished_shard_fails_the_completion_minimum() {
-    let folder = folder("missing");
-    let (one, two) = (folder.join("one.jsonl"), folder.join("two.jsonl"));
+    let [one, two] = two_files("missing");
     write(&one, &origin(Shard::new(0, 2).unwrap()), &[0, 2, 4], true);
-    let minimum = |paths: &[&Path]| merge(&read(paths)).unwrap().floors[0].clone();
+    let minimum = |paths: &[&Path]| merged(paths).unwrap().floors[0].clone();
     assert_eq!((minimum(&[&one]).reached, minimum(&[&one]).needed), (1, 2));
     write(&two, &origin(Shard::new(1, 2).unwrap()), &[1, 3], false);
     assert!(!minimum(&[&one, &two]).holds());
@@ -132,22 +132,11 @@ fn an_incomplete_last_line_is_ignored() {
 #[test]
 fn results_without_a_ledger_are_readable() {
     let path = folder("old").join("results.jsonl");
-    write(&path, &origin(Shard::WHOLE), &[0, 1], true);
+    write(&path, &origin(Shard::WHOLE), &[0], true);
     let text = fs::read_to_string(&path).unwrap();
-    let old: Vec<String> = text
-        .lines()
-        .map(|line| match line.split_once(",\"ledger\":{\"counts\":{") {
-            Some((before, rest)) => {
-                let (_, after) = rest.split_once("}}").unwrap();
-                format!("{before}{after}\n")
-            }
-            None => format!("{line}\n"),
-        })
-        .collect();
-    assert!(old[1].len() < text.lines().nth(1).unwrap().len(), "{old:?}");
-    fs::write(&path, old.concat()).unwrap();
-    let campaign = merge(&read(&[&path])).unwrap();
-    assert_eq!(campaign.runs().map(|run| run.ledger.is_some()).collect::<Vec<_>>(), [false; 2]);
+    fs::write(&path, text.replace(r#","ledger":{"counts":{"kills":1}}"#, "")).unwrap();
+    let campaign = merged(&[&path]).unwrap();
+    assert_eq!(campaign.runs().map(|run| run.ledger.is_some()).collect::<Vec<_>>(), [false]);
 }
 
 #[test]
@@ -171,10 +160,9 @@ fn unfinished_results_are_renamed_and_finished_ones_overwritten() {
 
 #[test]
 fn files_that_do_not_belong_together_are_refused() {
-    let folder = folder("mixed");
-    let (one, two) = (folder.join("one.jsonl"), folder.join("two.jsonl"));
+    let [one, two] = two_files("mixed");
     write(&one, &origin(Shard::WHOLE), &[0], true);
-    let refused = || merge(&read(&[&one, &two])).unwrap_err();
+    let refused = || merged(&[&one, &two]).unwrap_err();
     for (what, other) in [
         ("title", Origin::new("soak", "", Shard::WHOLE, 1)),
         ("number of shards", Origin::new("swarm", "", Shard::new(0, 2).unwrap(), 1)),
@@ -199,8 +187,7 @@ fn files_that_do_not_belong_together_are_refused() {
 /// The same binary runs in two checkouts, so its results files may name different commits. They must still merge.
 #[test]
 fn results_of_one_binary_merge_despite_different_commits() {
-    let folder = folder("folders");
-    let (one, two) = (folder.join("one.jsonl"), folder.join("two.jsonl"));
+    let [one, two] = two_files("folders");
     let ran_at = |commit: &str| {
         let mut origin = origin(Shard::WHOLE);
         origin.program = Some("00ff".to_owned());
@@ -208,25 +195,21 @@ fn results_of_one_binary_merge_despite_different_commits() {
         origin
     };
     write(&one, &ran_at("abc"), &[0], true);
-    write(&two, &ran_at("abc"), &[1], true);
-    let campaign = merge(&read(&[&one, &two])).unwrap();
-    assert_eq!(
-        (campaign.commit.as_deref(), campaign.program.as_deref()),
-        (Some("abc"), Some("00ff"))
-    );
-    write(&two, &ran_at("def"), &[1], true);
-    let campaign = merge(&read(&[&one, &two])).unwrap();
-    assert_eq!((campaign.commit.as_deref(), campaign.program.as_deref()), (None, Some("00ff")));
+    for (other, commit) in [("abc", Some("abc")), ("def", None)] {
+        write(&two, &ran_at(other), &[1], true);
+        let campaign = merged(&[&one, &two]).unwrap();
+        assert_eq!(campaign.commit.as_deref(), commit);
+        assert_eq!(campaign.program.as_deref(), Some("00ff"));
+    }
 }
 
 #[test]
 fn a_seed_with_two_event_hashes_is_refused() {
-    let folder = folder("two-ways");
-    let (one, two) = (folder.join("one.jsonl"), folder.join("two.jsonl"));
+    let [one, two] = two_files("two-ways");
     write(&one, &origin(Shard::WHOLE), &[0, 1], true);
     let mut writer = ResultsWriter::create(&two, &origin(Shard::WHOLE)).unwrap();
     writer.run("swarm", &run(1, "another")).unwrap();
-    let text = merge(&read(&[&one, &two])).unwrap_err().to_string();
+    let text = merged(&[&one, &two]).unwrap_err().to_string();
     assert!(text.starts_with("swarm seed 1 has the event hash digest 1 in one file"), "{text}");
 }
 

@@ -6,15 +6,21 @@ use reports::{
     failure_page, failure_text, index_page, index_text, junit,
 };
 
+/// The label is the beginning of the title.
+fn bar(from_us: u64, to_us: Option<u64>, tone: Tone, text: &str) -> Bar {
+    Bar { from_us, to_us, tone, label: text.chars().take(7).collect(), title: text.to_owned() }
+}
+
+fn lane(group: LaneGroup, name: &str, bars: Vec<Bar>, marks: Vec<Mark>) -> Lane {
+    Lane { group, name: name.to_owned(), bars, marks }
+}
+
+fn table<const N: usize>(columns: [&str; N], rows: &[[&str; N]]) -> Table {
+    let cells = |row: &[&str; N]| row.map(str::to_owned).into();
+    Table { columns: cells(&columns), rows: rows.iter().map(cells).collect() }
+}
+
 fn diagnostics() -> Diagnostics {
-    let bar = |from_us, to_us, tone, title: &str| Bar {
-        from_us,
-        to_us,
-        tone,
-        label: title[..3].to_owned(),
-        title: title.to_owned(),
-    };
-    let lane = |group, name: &str, bars, marks| Lane { group, name: name.to_owned(), bars, marks };
     let mark = |at_us, tone, title: &str| Mark { at_us, tone, title: title.to_owned() };
     let lanes = vec![
         lane(
@@ -55,14 +61,11 @@ fn diagnostics() -> Diagnostics {
         profile: Some("dev".into()),
         left_out: vec!["<watches> without a lane (3)".into()],
         plot: plot(),
-        members: Table {
-            columns: vec!["member".into(), "term".into()],
-            rows: vec![vec!["1".into(), "4".into()], vec!["2 <x>".into(), "4".into()]],
-        },
-        ledger: Table {
-            columns: vec!["relied on".into(), "limit".into(), "in this run".into()],
-            rows: vec![vec!["disks keep <all>".into(), "always".into(), "1 lost".into()]],
-        },
+        members: table(["member", "term"], &[["1", "4"], ["2 <x>", "4"]]),
+        ledger: table(
+            ["relied on", "limit", "in this run"],
+            &[["disks keep <all>", "always", "1 lost"]],
+        ),
         statistics: vec![("operations".into(), "3".into())],
         script: "members 3\nat 2s partition {1} {2 3}\n".into(),
         log: vec!["2.100 client 1 put a".into()],
@@ -71,19 +74,16 @@ fn diagnostics() -> Diagnostics {
 }
 
 fn plot() -> Plot {
+    let row = |at_us, is_witness, cells: [&str; 3]| PlotRow {
+        at_us,
+        is_witness,
+        cells: cells.map(str::to_owned).into(),
+    };
     Plot {
         actors: vec!["client 1".into(), "member 1 (leader of term 1)".into(), "faults".into()],
         rows: vec![
-            PlotRow {
-                at_us: 2_000_000,
-                is_witness: false,
-                cells: vec![String::new(), String::new(), "begin: partition {1} {2 3}".into()],
-            },
-            PlotRow {
-                at_us: 2_410_000,
-                is_witness: true,
-                cells: vec!["get(<a>) -> member 1".into(), String::new(), String::new()],
-            },
+            row(2_000_000, false, ["", "", "begin: partition {1} {2 3}"]),
+            row(2_410_000, true, ["get(<a>) -> member 1", "", ""]),
         ],
         left_out: 7,
     }
@@ -108,10 +108,10 @@ fn campaign() -> Campaign {
                 when: None,
             }],
         },
-        spared: [("kill".into(), [(format!("<member> {seed} was down"), seed + 1)].into())].into(),
+        spared: [("kill".into(), [(format!("<member> 1{seed} was down"), seed + 1)].into())].into(),
         ledger: (seed < 3).then(|| Ledger {
             counts: [("kills <all>".to_owned(), 2_000 + seed)].into(),
-            limits: [("ppm".to_owned(), 50 + seed)].into(),
+            limits: [("ppm".to_owned(), 52 - seed)].into(),
         }),
         story: diagnostics,
         ..Run::default()
@@ -277,19 +277,11 @@ fn records_survive_json() {
 /// Faults that overlap in one lane are drawn in separate rows, so that all are visible.
 #[test]
 fn overlapping_faults_are_drawn_in_separate_rows() {
-    let bar = |from_us, to_us, text: &str| Bar {
-        from_us,
-        to_us: Some(to_us),
-        tone: Tone::Fault,
-        label: text.to_owned(),
-        title: text.to_owned(),
-    };
-    let mut diagnostics = diagnostics();
-    let second = 1_000_000;
-    diagnostics.focus = None;
-    diagnostics.timeline.lanes[0].bars =
-        vec![bar(second, 9 * second, "cut one"), bar(2 * second, 8 * second, "cut two")];
-    diagnostics.timeline.lanes[0].bars.extend((0..9).map(|_| bar(3 * second, 4 * second, "delay")));
+    let cut =
+        |from: u64, to: u64, text| bar(from * 1_000_000, Some(to * 1_000_000), Tone::Fault, text);
+    let mut diagnostics = Diagnostics { focus: None, ..diagnostics() };
+    diagnostics.timeline.lanes[0].bars = vec![cut(1, 9, "cut one"), cut(2, 8, "cut two")];
+    diagnostics.timeline.lanes[0].bars.extend((0..9).map(|_| cut(3, 4, "delay")));
     let (page, _) = pages_with(diagnostics);
     let top = |text: &str| {
         let end = page.find(&format!("<title>{text}")).expect("the bar is drawn");
@@ -320,22 +312,12 @@ fn reports_show_the_time_of_a_finding() {
     let mut campaign = campaign();
     let run = &mut campaign.scenarios[0].runs[1];
     run.findings[0].when = Some(When { began_us: 2_000_000, noticed_us: 5_010_000 });
-    let table = |cell: &str| Table {
-        columns: vec!["member".into(), "role".into()],
-        rows: vec![vec!["1".into(), cell.into()]],
-    };
+    let table = table(["member", "role"], &[["1", "down"]]);
     let diagnostics = run.story.as_mut().expect("a failed run has details");
-    diagnostics.members_then = Some(TableAt { at_us: 5_010_000, table: table("down") });
-    let found = Bar {
-        from_us: 2_000_000,
-        to_us: Some(5_010_000),
-        tone: Tone::Witness,
-        label: "availability".into(),
-        title: "availability: nobody serves".into(),
-    };
-    let lane =
-        Lane { group: LaneGroup::Finding, name: "found".into(), bars: vec![found], marks: vec![] };
-    diagnostics.timeline.lanes.insert(0, lane);
+    diagnostics.members_then = Some(TableAt { at_us: 5_010_000, table });
+    let found = bar(2_000_000, Some(5_010_000), Tone::Witness, "availability: nobody serves");
+
+    diagnostics.timeline.lanes.insert(0, lane(LaneGroup::Finding, "found", vec![found], vec![]));
     let (page, text) = failure_pages(&campaign);
     assert_balanced(&page);
     let when = "from 2.000 s on, noticed at 5.010 s";
@@ -465,7 +447,7 @@ fn the_link_to_a_shrunk_script_is_always_a_relative_path() {
         seed: 4,
         before: "<many>".into(),
         after: "<few>".into(),
-        faults: Table { columns: vec!["fault".into()], rows: vec![vec!["kill <9>".into()]] },
+        faults: table(["fault"], &[["kill <9>"]]),
     };
     let (page, text) = pages_with(Diagnostics { shrunk: Some(shrunk), ..diagnostics() });
     assert_balanced(&page);
@@ -475,7 +457,7 @@ fn the_link_to_a_shrunk_script_is_always_a_relative_path() {
 
 #[test]
 fn sections_appear_as_text_on_both_pages() {
-    let table = Table { columns: vec!["event".into()], rows: vec![vec!["<cell>".into()]] };
+    let table = table(["event"], &[["<cell>"]]);
     let section = reports::Section { title: "<name>".into(), note: "<note>".into(), table };
     let (page, text) = pages_with(Diagnostics { sections: vec![section], ..diagnostics() });
     for word in ["name", "note", "cell"] {

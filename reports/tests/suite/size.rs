@@ -2,7 +2,7 @@
 
 use reports::{
     Bar, Campaign, Diagnostics, Finding, Lane, LaneGroup, Mark, Plot, PlotRow, Run, Scenario,
-    Shrunk, Table, Timeline, Tone, Verdict, failure_page,
+    Section, Shrunk, Table, Timeline, Tone, Verdict, failure_page,
 };
 
 /// The maximum size of the page of a failed run.
@@ -63,6 +63,7 @@ fn large_run() -> Run {
         details: (0..500).map(|detail| format!("{detail} {}", long_text(1_000))).collect(),
         when: None,
     };
+    let section = Section { title: long_text(9_000), note: long_text(9_000), table: table(200) };
     Run {
         seed: 1,
         verdict: Verdict::Violation,
@@ -91,14 +92,7 @@ fn large_run() -> Run {
                 after: long_text(100_000),
                 faults: table(200),
             }),
-            sections: vec![
-                reports::Section {
-                    title: long_text(9_000),
-                    note: long_text(9_000),
-                    table: table(200)
-                };
-                4
-            ],
+            sections: vec![section; 4],
             script: long_text(2_000_000),
             log: vec![long_text(5_000); 10_000],
             ..Diagnostics::default()
@@ -122,15 +116,11 @@ fn page_of(run: &Run) -> String {
 }
 
 #[test]
-fn a_page_is_smaller_than_a_megabyte_whatever_happened() {
+fn a_page_stays_below_a_megabyte_counts_what_it_omits_and_keeps_the_evidence() {
     let page = page_of(&large_run());
     assert!(page.contains("Faults of the shrunk script"));
     assert!(page.len() < PAGE_MAX, "{} bytes", page.len());
-}
 
-#[test]
-fn omitted_content_is_counted_on_the_page() {
-    let page = page_of(&large_run());
     for what in [
         "further findings",
         "shapes hidden by others",
@@ -142,11 +132,7 @@ fn omitted_content_is_counted_on_the_page() {
         let said = page.lines().any(|line| line.contains("Left out: ") && line.contains(what));
         assert!(said, "nothing says that {what} are left out");
     }
-}
 
-#[test]
-fn evidence_is_kept_when_a_page_is_truncated() {
-    let page = page_of(&large_run());
     // Each shape is drawn twice: in the timeline of the whole run, and in the detail around the finding.
     let witnesses = page.matches("<rect class=\"witness\"").count();
     assert_eq!(witnesses, 2 * (40 + 2 + 1));
