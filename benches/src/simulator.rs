@@ -11,13 +11,20 @@ use sim::{ClientHost, ClusterConfig, SimRuntime, run_client};
 
 use crate::process::cpu_time;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::Args)]
 pub struct Simulation {
-    pub seed: u64,
+    /// Number of members.
+    #[arg(long, default_value_t = 3)]
     pub members: usize,
-    /// Puts per simulated second; 0 sends each put as soon as the previous one is answered.
+    /// Puts per simulated second; 0 sends the next put after each answer.
+    #[arg(long, default_value_t = 20)]
     pub rate: u64,
+    /// Number of puts.
+    #[arg(long, default_value_t = 2_000)]
     pub puts: u64,
+    /// Random seed of the simulation.
+    #[arg(long, default_value_t = 0)]
+    pub seed: u64,
 }
 
 #[derive(Debug, Clone, Copy)]

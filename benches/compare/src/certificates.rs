@@ -19,14 +19,9 @@ pub(crate) const HOST: &str = "127.0.0.1";
 pub(crate) fn mutual_tls(folder: &Path) -> Result<(Vec<String>, ClientTls)> {
     let mut authority = subject("authority")?;
     authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    let authority = CertifiedIssuer::self_signed(
-        authority,
-        KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?,
-    )?;
-    let (member_key, client_key) = (
-        KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?,
-        KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?,
-    );
+    let new_key = || KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256);
+    let authority = CertifiedIssuer::self_signed(authority, new_key()?)?;
+    let (member_key, client_key) = (new_key()?, new_key()?);
     let member = subject("member")?.signed_by(&member_key, &authority)?;
     let client = subject("client")?.signed_by(&client_key, &authority)?;
 

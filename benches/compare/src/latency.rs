@@ -74,10 +74,6 @@ mod tests {
         assert_eq!(hundred.percentile(99), Duration::from_micros(99));
         assert_eq!(hundred.percentile(100), Duration::from_micros(100));
         assert_eq!(latencies([7]).percentile(1), Duration::from_micros(7));
-    }
-
-    #[test]
-    fn nothing_took_no_time() {
-        assert_eq!(Latencies::default().percentile(99), Duration::ZERO);
+        assert_eq!(latencies([]).percentile(99), Duration::ZERO);
     }
 }

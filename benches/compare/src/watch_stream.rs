@@ -1,6 +1,5 @@
 //! A watch stream that checks that each of its watchers gets consecutive revisions.
 
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{WatchCreateRequest, WatchRequest};
 
 use crate::connection::{Call, Connection, method};
@@ -27,8 +26,7 @@ impl WatchStream {
         let call = connection.stream(method!("Watch/Watch")).await?;
         let mut stream = Self { call, expected: Vec::new(), created: 0 };
         for request in requests {
-            let request_union = Some(RequestUnion::CreateRequest(request));
-            stream.call.send(&WatchRequest { request_union })?;
+            stream.call.send(&WatchRequest::from(request))?;
             stream.expected.push(first_revision);
             while stream.expected.len() >= stream.created + UNCONFIRMED_MAX {
                 stream.receive().await?;

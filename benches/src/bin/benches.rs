@@ -43,7 +43,7 @@ enum Command {
     #[command(flatten)]
     Endpoint(endpoint::Command),
     /// Measures how fast the simulator runs a cluster.
-    Simulator(SimulatorFlags),
+    Simulator(Simulation),
     /// Measures the speed of complete simulation runs, with clients, watchers and all checkers.
     Judged(JudgedFlags),
     /// Measures the strict serializability checker.
@@ -58,22 +58,6 @@ struct InstructionsFlags {
     /// Stores the counts as the new baseline. Use the binary that "cargo test --workspace" builds.
     #[arg(long)]
     renew: bool,
-}
-
-#[derive(Args, Debug)]
-struct SimulatorFlags {
-    /// Number of members.
-    #[arg(long, default_value_t = 3)]
-    members: usize,
-    /// Puts per simulated second; 0 sends the next put after each answer.
-    #[arg(long, default_value_t = 20)]
-    rate: u64,
-    /// Number of puts.
-    #[arg(long, default_value_t = 2_000)]
-    puts: u64,
-    /// Random seed of the simulation.
-    #[arg(long, default_value_t = 0)]
-    seed: u64,
 }
 
 #[derive(Args, Debug)]
@@ -121,9 +105,7 @@ fn main() -> ExitCode {
             return exit_code(instructions::run(&flags.baseline, flags.renew, &print));
         }
         Command::HotPath { path, prepare_only } => return exit_code(path.run(prepare_only)),
-        Command::Simulator(SimulatorFlags { members, rate, puts, seed }) => {
-            println!("{}", simulator::run(Simulation { seed, members, rate, puts }));
-        }
+        Command::Simulator(simulation) => println!("{}", simulator::run(simulation)),
         Command::Judged(JudgedFlags { members, rate, seconds, seed }) => {
             for rate in rate {
                 println!("{}", checked_run::measure(Judged { seed, members, rate, seconds }));

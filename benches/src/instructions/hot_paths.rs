@@ -6,7 +6,6 @@ use std::hint::black_box;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{ResponseHeader, WatchCreateRequest, WatchRequest};
 use detcd_machine::{
     Applied, Change, Chunk, Command, KeyValue, Machine, Put, Range, RangeReader, Requester,
@@ -116,9 +115,7 @@ async fn open_watchers(count: usize) -> Result<(Hub, ResponseStream)> {
     let hub = Hub::new(Arc::new(EmptyStore), Limits::default());
     let (member, options) = (Arc::new(EmptyStore), watch::Options::default());
     let service = WatchService::<TokioRuntime>::new(hub.clone(), member, options, Stop::default());
-    let create =
-        WatchCreateRequest { key: "key/".into(), range_end: "key0".into(), ..Default::default() };
-    let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+    let create = WatchRequest::from(WatchCreateRequest::between("key/", "key0"));
     let mut responses = service.open(MetadataMap::new(), stream::repeat(Ok(create)).take(count))?;
     for _ in 0..count {
         let response = responses.next().await.ok_or("the watch stream ended")??;

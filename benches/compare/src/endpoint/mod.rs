@@ -103,15 +103,8 @@ pub struct WatchersFlags {
     /// Process id of the server, to measure its CPU time.
     #[arg(long, value_delimiter = ',')]
     pids: Vec<u32>,
-    /// Number of streams.
-    #[arg(long, default_value_t = 1)]
-    streams: usize,
-    /// Number of watchers on each stream.
-    #[arg(long, default_value_t = 1_000)]
-    watchers: usize,
-    /// Number of puts; each is an event for every watcher.
-    #[arg(long, default_value_t = 100)]
-    puts: usize,
+    #[command(flatten)]
+    shape: Watchers,
 }
 
 impl Command {
@@ -146,8 +139,7 @@ impl Command {
                 };
                 side_by_side::run(&comparison, |line| print(&line.to_string())).await?;
             }
-            Self::Watchers(WatchersFlags { endpoint, pids, streams, watchers, puts }) => {
-                let shape = Watchers { streams, watchers, puts };
+            Self::Watchers(WatchersFlags { endpoint, pids, shape }) => {
                 let measured = watchers::run(shape, &endpoint, &pids).await?;
                 print(&format!("watchers {shape}: {measured}\n"));
             }

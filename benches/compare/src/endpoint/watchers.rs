@@ -18,12 +18,16 @@ use crate::process::cpu_time;
 const KEY: &str = "watched";
 const STREAMS_PER_CONNECTION: usize = 100;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::Args)]
 pub struct Watchers {
+    /// Number of streams.
+    #[arg(long, default_value_t = 1)]
     pub streams: usize,
-    /// The number of watchers on each stream.
+    /// Number of watchers on each stream.
+    #[arg(long, default_value_t = 1_000)]
     pub watchers: usize,
-    /// The number of puts, which are sent one after another. Each put causes an event for every watcher.
+    /// Number of puts; each is an event for every watcher.
+    #[arg(long, default_value_t = 100)]
     pub puts: usize,
 }
 

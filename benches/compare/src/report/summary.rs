@@ -68,14 +68,12 @@ impl<'a> Summary<'a> {
     }
 
     pub(super) fn headline(&self) -> String {
-        let rows =
-            self.entries.iter().filter(|entry| entry.is_usual()).flat_map(|entry| &entry.rows);
-        let [met, missed] = [true, false]
-            .map(|is_met| rows.clone().filter(|row| row.result() == verdict(is_met)).count());
+        let [met, missed] = self.decided_targets(|_| true);
         let open = CASES.iter().map(|case| case.targets.len()).sum::<usize>() - met - missed;
+        let total = |[met, missed]: [usize; 2]| met + missed;
         let few_rounds =
-            self.decided_targets(|entry| entry.measured.rounds() < USUAL_ROUNDS as usize);
-        let saturated = self.decided_targets(Entry::is_generator_saturated);
+            total(self.decided_targets(|entry| entry.measured.rounds() < USUAL_ROUNDS as usize));
+        let saturated = total(self.decided_targets(Entry::is_generator_saturated));
         format!(
             "Targets at the usual sizes: {met} met, {missed} missed, {open} not measured. \
              Measured with fewer than {USUAL_ROUNDS} rounds: {few_rounds}. \
@@ -83,14 +81,11 @@ impl<'a> Summary<'a> {
         )
     }
 
-    /// Counts the targets that the included entries meet or miss at the usual sizes.
-    fn decided_targets(&self, includes: impl Fn(&Entry) -> bool) -> usize {
-        self.entries
-            .iter()
-            .filter(|entry| entry.is_usual() && includes(entry))
-            .flat_map(|entry| &entry.rows)
-            .filter(|row| [verdict(true), verdict(false)].contains(&row.result()))
-            .count()
+    /// Counts the targets that the included entries meet at the usual sizes, and those that they miss.
+    fn decided_targets(&self, includes: impl Fn(&Entry) -> bool) -> [usize; 2] {
+        let entries = self.entries.iter().filter(|entry| entry.is_usual() && includes(entry));
+        let results = entries.flat_map(|entry| &entry.rows).map(Row::result);
+        [true, false].map(|is_met| results.clone().filter(|it| *it == verdict(is_met)).count())
     }
 
     /// The tables of the overview, without empty ones.

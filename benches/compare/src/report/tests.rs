@@ -15,6 +15,10 @@ fn puts(rounds: &[[f64; 2]]) -> Run {
     run("put", Size::USUAL_SMALL, Metric::Throughput, rounds)
 }
 
+fn large(keys: u64) -> Size {
+    Size::Large { keys, value_bytes: 256, variant: Variant::USUAL }
+}
+
 #[track_caller]
 fn assert_shows(runs: &[Run], expected: &str) {
     let page = markdown::page(&Summary::new(runs).unwrap());
@@ -78,14 +82,7 @@ fn a_rejected_case_shows_its_reason_as_plain_text_and_no_figures() {
 
 #[test]
 fn a_larger_store_must_not_take_much_longer_per_key() {
-    let load = |keys, seconds| {
-        run(
-            "load",
-            Size::Large { keys, value_bytes: 256, variant: Variant::USUAL },
-            Metric::Seconds,
-            &[[seconds, 1.0]],
-        )
-    };
+    let load = |keys, seconds| run("load", large(keys), Metric::Seconds, &[[seconds, 1.0]]);
     let runs = [load(10_000_000, 130.0), load(1_000_000, 10.0), load(2_000_000, 18.0)];
     assert_shows(&runs, "| 13.0 | 10.0 at 1,000,000 keys | 1.30 | ≤ 1.2 | missed |");
     assert_shows(&runs, "| 9.00 | 10.0 at 1,000,000 keys | 0.900 | ≤ 1.2 | met |");
@@ -110,8 +107,7 @@ fn a_file_that_is_named_twice_counts_once() {
 #[test]
 fn runs_without_etcd_show_growth_and_put_latency_and_change_no_ratio() {
     let alone = |keys, seconds| {
-        let size = Size::Large { keys, value_bytes: 256, variant: Variant::USUAL };
-        let mut run = run("load", size, Metric::Seconds, &[]);
+        let mut run = run("load", large(keys), Metric::Seconds, &[]);
         run.cases[0].alone = true;
         run.cases[0]
             .detcd

@@ -123,30 +123,20 @@ impl Requests {
         let is_limited = self.request == Request::LimitedRange;
         let duration_min = if is_limited { LIMITED_RANGE_DURATION_MIN } else { Duration::ZERO };
         let meter = Meter::start(servers.pids())?;
-        let (mut sample, completed) = generate_for(
-            duration_min,
-            clients,
-            self.operations,
-            self.rate,
-            async |client, index| {
-                let (first, keys, request) = if is_limited {
-                    (
-                        0,
-                        RANGE_LIMIT,
-                        RangeRequest { limit: RANGE_LIMIT as i64, ..data.range_from(0) },
-                    )
-                } else {
-                    let number = data.shuffled(index);
-                    let key = data.key(number);
-                    (number, 1, RangeRequest { key, serializable, ..RangeRequest::default() })
-                };
-                let response = client.range_encoded(&request).await?;
-                let found = data.check(first, &response, false)?.next - first;
-                ensure!(found == keys, "a range returned {found} of {keys} keys");
-                Ok(())
-            },
-        )
-        .await?;
+        let read = async |client: &mut Connection, index| -> Result<()> {
+            let (first, keys) =
+                if is_limited { (0, RANGE_LIMIT) } else { (data.shuffled(index), 1) };
+            let request = match is_limited {
+                true => RangeRequest { limit: RANGE_LIMIT as i64, ..data.range_from(first) },
+                false => RangeRequest { serializable, ..RangeRequest::key(data.key(first)) },
+            };
+            let response = client.range_encoded(&request).await?;
+            let found = data.check(first, &response, false)?.next - first;
+            ensure!(found == keys, "a range returned {found} of {keys} keys");
+            Ok(())
+        };
+        let (mut sample, completed) =
+            generate_for(duration_min, clients, self.operations, self.rate, read).await?;
         sample.extend(meter.finish(completed)?);
         Ok(sample)
     }
