@@ -14,38 +14,24 @@ pub(crate) enum Rule {
     Eventually,
 }
 
+pub(crate) type Condition<S> = Box<dyn Fn(&S) -> bool + Send + Sync>;
+
 pub(crate) struct Check<S> {
     pub(crate) rule: Rule,
     pub(crate) name: String,
-    holds: Arc<dyn Fn(&S) -> bool + Send + Sync>,
-}
-
-impl<S> Check<S> {
-    pub(crate) fn new(
-        rule: Rule,
-        name: &str,
-        holds: impl Fn(&S) -> bool + Send + Sync + 'static,
-    ) -> Self {
-        Self { rule, name: name.to_owned(), holds: Arc::new(holds) }
-    }
-}
-
-impl<S> Clone for Check<S> {
-    fn clone(&self) -> Self {
-        Self { rule: self.rule, name: self.name.clone(), holds: Arc::clone(&self.holds) }
-    }
+    pub(crate) holds: Condition<S>,
 }
 
 /// The test's state in one run, and the checks that are evaluated on that state.
 pub(crate) struct CheckedState<S> {
     state: Mutex<S>,
-    checks: Vec<Check<S>>,
+    checks: Vec<Arc<Check<S>>>,
     reached: Mutex<BTreeSet<usize>>,
     journal: Journal,
 }
 
 impl<S: Debug> CheckedState<S> {
-    pub(crate) fn new(state: S, checks: Vec<Check<S>>, journal: Journal) -> Self {
+    pub(crate) fn new(state: S, checks: Vec<Arc<Check<S>>>, journal: Journal) -> Self {
         let checked = Self { state: Mutex::new(state), checks, reached: Mutex::default(), journal };
         checked.update(|_| ());
         checked
@@ -54,7 +40,8 @@ impl<S: Debug> CheckedState<S> {
     pub(crate) fn update<T>(&self, change: impl FnOnce(&mut S) -> T) -> T {
         let mut state = lock(&self.state);
         let result = change(&mut state);
-        for (index, Check { rule, name, holds }) in self.checks.iter().enumerate() {
+        for (index, check) in self.checks.iter().enumerate() {
+            let Check { rule, name, holds } = &**check;
             match rule {
                 Rule::Always if !holds(&state) => {
                     let message = format!("{name:?} does not hold");

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
-use crate::checks::{Check, Rule};
+use crate::checks::{Check, Condition, Rule};
 use crate::failure::Failure;
 use crate::machine::Machine;
 use crate::{ClientCheck, script, seeds};
@@ -31,7 +31,7 @@ pub struct Simulation<S> {
     pub(crate) settings: Settings,
     /// The main function of each program, in the order of `settings.programs`.
     pub(crate) mains: Vec<Main<S>>,
-    pub(crate) checks: Vec<Check<S>>,
+    pub(crate) checks: Vec<Arc<Check<S>>>,
 }
 
 #[derive(Debug, Clone)]
@@ -146,13 +146,13 @@ impl<S: Default + Debug + Send + 'static> Simulation<S> {
 
     /// The condition must hold at the start and after every [`Machine::update`].
     pub fn always(self, name: &str, holds: impl Fn(&S) -> bool + Send + Sync + 'static) -> Self {
-        self.check(Check::new(Rule::Always, name, holds))
+        self.check(Rule::Always, name, Box::new(holds))
     }
 
     /// The condition must hold at least once, in at least one seed. Use it to verify that the test reaches an
     /// interesting case.
     pub fn sometimes(self, name: &str, holds: impl Fn(&S) -> bool + Send + Sync + 'static) -> Self {
-        self.check(Check::new(Rule::Sometimes, name, holds))
+        self.check(Rule::Sometimes, name, Box::new(holds))
     }
 
     /// The condition must hold within the recovery limit after the faults. A run ends when all such conditions hold
@@ -162,11 +162,11 @@ impl<S: Default + Debug + Send + 'static> Simulation<S> {
         name: &str,
         holds: impl Fn(&S) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.check(Check::new(Rule::Eventually, name, holds))
+        self.check(Rule::Eventually, name, Box::new(holds))
     }
 
-    fn check(mut self, check: Check<S>) -> Self {
-        self.checks.push(check);
+    fn check(mut self, rule: Rule, name: &str, holds: Condition<S>) -> Self {
+        self.checks.push(Arc::new(Check { rule, name: name.to_owned(), holds }));
         self
     }
 

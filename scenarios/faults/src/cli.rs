@@ -169,13 +169,8 @@ impl Common {
     pub(crate) fn setup(&self, default_duration: Option<Duration>) -> Result<Setup> {
         let path = self.script.clone().unwrap_or_default();
         let invalid = |error| Invalid(format!("{}: {error}", path.display()));
-        let script = self
-            .script
-            .as_deref()
-            .map(Script::read)
-            .transpose()
-            .map_err(invalid)?
-            .unwrap_or_default();
+        let script = self.script.as_deref().map_or(Ok(Script::default()), Script::read);
+        let script = script.map_err(invalid)?;
         let members = self.members.or(script.members).unwrap_or(3);
         let duration = self.duration.or(script.duration).or(default_duration);
         script.steps(members, duration, 0).map_err(invalid)?;

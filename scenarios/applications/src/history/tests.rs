@@ -52,13 +52,6 @@ fn run(simulation: Simulation<()>, options: Options) -> Record {
     simulate(Arc::new(simulation), script, 7, options)
 }
 
-fn record(takes_a_lock: bool) -> Record {
-    let record = run(workers("recorded", takes_a_lock), Options::default());
-    assert!(record.problem.is_none(), "{:?}", record.problem);
-    assert_eq!(record.is_complete, !takes_a_lock);
-    record
-}
-
 /// Changes the first event for which `falsify` returns something, and returns the checker that notices it.
 fn noticed_by(record: &Record, falsify: fn(&mut Event) -> Option<()>) -> Option<&'static str> {
     let mut history = record.cluster.history.clone();
@@ -102,17 +95,16 @@ fn a_wrong_response_fails_the_test_and_its_page_states_the_rule() {
 
 #[test]
 fn wrong_reads_events_and_renewals_are_found() {
-    let record = record(false);
-    assert_eq!(noticed_by(&record, wrong_count), Some("strict_serializability"));
-    assert_eq!(noticed_by(&record, wrong_event), Some("watch"));
-    assert_eq!(noticed_by(&record, wrong_ttl), Some("lease"));
-}
-
-#[test]
-fn responses_are_checked_although_the_lock_service_writes_too() {
-    let record = record(true);
-    assert_eq!(noticed_by(&record, wrong_count), Some("strict_serializability"));
-    assert_eq!(noticed_by(&record, wrong_event), Some("watch"));
+    for takes_a_lock in [false, true] {
+        let record = run(workers("recorded", takes_a_lock), Options::default());
+        assert!(record.problem.is_none(), "{:?}", record.problem);
+        assert_eq!(record.is_complete, !takes_a_lock, "the lock service's writes are not recorded");
+        assert_eq!(noticed_by(&record, wrong_count), Some("strict_serializability"));
+        assert_eq!(noticed_by(&record, wrong_event), Some("watch"));
+        if record.is_complete {
+            assert_eq!(noticed_by(&record, wrong_ttl), Some("lease"));
+        }
+    }
 }
 
 #[test]

@@ -34,8 +34,12 @@ where
     with(false).run();
 }
 
-async fn grant(client: &Client) -> Result<i64, tonic::Status> {
-    Ok(client.lease().lease_grant(LeaseGrantRequest { ttl: 2, id: 0 }).await?.into_inner().id)
+async fn grant(client: &Client, ttl: i64) -> Result<i64, tonic::Status> {
+    Ok(client.lease().lease_grant(LeaseGrantRequest { ttl, id: 0 }).await?.into_inner().id)
+}
+
+fn put_if(compare: Option<Compare>, put: PutRequest) -> TxnRequest {
+    TxnRequest { compare: Vec::from_iter(compare), success: vec![put.into()], failure: vec![] }
 }
 
 async fn keep_alive(client: Client, id: i64) -> Outcome {
@@ -50,7 +54,7 @@ async fn keep_alive(client: Client, id: i64) -> Outcome {
 }
 
 async fn register(client: &Client, key: fn(i64) -> String) -> Result<i64, tonic::Status> {
-    let lease = grant(client).await?;
+    let lease = grant(client, 2).await?;
     client.kv().put(PutRequest { lease, ..PutRequest::new(key(lease), "up") }).await?;
     Ok(lease)
 }
@@ -92,13 +96,7 @@ fn a_replaced_lease_must_end() {
 #[test]
 fn a_lease_that_was_renewed_before_its_replacement_is_no_leak() {
     let program = |it: Machine<()>| async move {
-        let id = it
-            .client()
-            .lease()
-            .lease_grant(LeaseGrantRequest { ttl: 60, id: 0 })
-            .await?
-            .into_inner()
-            .id;
+        let id = grant(&it.client(), 60).await?;
         it.client().kv().put(PutRequest { lease: id, ..PutRequest::new("/s/web", "up") }).await?;
         sleep(Duration::from_secs(4)).await;
         _ = timeout(2 * PAUSE, keep_alive(it.client(), id)).await;
@@ -158,13 +156,9 @@ fn a_stalled_watch_must_be_replaced_without_a_gap() {
 fn a_key_that_is_created_if_missing_is_not_yet_a_lock() {
     finds("lost-key", "at 1s expire-lease", |client, has_bug| async move {
         loop {
-            let lease = grant(&client).await?;
+            let lease = grant(&client, 2).await?;
             let put = PutRequest { lease, ..PutRequest::new("/s/web", "up") };
-            let compare = vec![Compare::created_at("/s/web", 0)];
-            client
-                .kv()
-                .txn(TxnRequest { compare, success: vec![put.into()], failure: vec![] })
-                .await?;
+            client.kv().txn(put_if(Some(Compare::created_at("/s/web", 0)), put)).await?;
             keep_alive(client.clone(), lease).await?;
             client.kv().put(PutRequest::new("/stats/losses", "1")).await?;
             if has_bug {
@@ -203,13 +197,12 @@ fn watches_must_not_accumulate() {
 #[test]
 fn a_write_under_a_lock_needs_a_fence() {
     finds("unfenced-write", "after first lock expire-lease", |client, has_bug| async move {
-        let request = LockRequest { name: "/lock".into(), lease: grant(&client).await? };
+        let request = LockRequest { name: "/lock".into(), lease: grant(&client, 2).await? };
         let LockResponse { key, header } = client.lock().lock(request).await?.into_inner();
         sleep(PAUSE).await;
         let fence = Compare::created_at(key, header.unwrap().revision);
-        let (compare, put) =
-            (Vec::from_iter((!has_bug).then_some(fence)), PutRequest::new("/data/k", "v"));
-        client.kv().txn(TxnRequest { compare, success: vec![put.into()], failure: vec![] }).await?;
+        let put = PutRequest::new("/data/k", "v");
+        client.kv().txn(put_if((!has_bug).then_some(fence), put)).await?;
         Ok(())
     });
 }
@@ -242,11 +235,8 @@ async fn swap(client: Client, update: fn(&str) -> String, marker: Option<&'stati
     loop {
         let read = client.kv().range(RangeRequest::key("/n")).await?.into_inner().kvs;
         let old = read.into_iter().next().unwrap_or_default();
-        let mut txn = TxnRequest {
-            compare: vec![Compare::modified_at("/n", old.mod_revision)],
-            success: vec![PutRequest::new("/n", update(str::from_utf8(&old.value)?)).into()],
-            failure: vec![],
-        };
+        let put = PutRequest::new("/n", update(str::from_utf8(&old.value)?));
+        let mut txn = put_if(Some(Compare::modified_at("/n", old.mod_revision)), put);
         txn.compare.extend(marker.map(|key| Compare::created_at(key, 0)));
         txn.success.extend(marker.map(|key| PutRequest::new(key, "").into()));
         if client.kv().txn(txn).await.is_ok() {
@@ -272,9 +262,7 @@ fn a_compare_and_swap_must_not_be_applied_twice() {
 #[test]
 fn a_key_that_is_created_again_is_no_repeated_update() {
     let program = |it: Machine<()>| async move {
-        let compare = vec![Compare::created_at("/claim", 0)];
-        let success = vec![PutRequest::new("/claim", "me").into()];
-        let claim = TxnRequest { compare, success, failure: vec![] };
+        let claim = put_if(Some(Compare::created_at("/claim", 0)), PutRequest::new("/claim", "me"));
         it.client().kv().txn(claim.clone()).await.unwrap_err();
         it.client().kv().delete_range(DeleteRangeRequest::key("/claim")).await?;
         it.client().kv().txn(claim).await?;
@@ -302,7 +290,7 @@ fn workers_that_pause_are_not_one_loop() {
     let program = |machine: Machine<()>| async move {
         let client = &machine.client();
         let worker = |millis| async move {
-            while grant(client).await.is_err() {
+            while grant(client, 2).await.is_err() {
                 sleep(Duration::from_millis(millis)).await;
             }
         };

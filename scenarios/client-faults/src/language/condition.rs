@@ -69,27 +69,25 @@ impl Condition {
 
     /// The error describes the actual state.
     pub(crate) fn check(&self, keys: &Keys) -> Result<(), String> {
-        let value = |key: &String| keys.get(key.as_bytes()).map(|it| &it.value);
-        let (holds, key) = match self {
-            Self::Exists(key) => (value(key).is_some(), key),
-            Self::IsMissing(key) => (value(key).is_none(), key),
-            Self::HasValue(key, wanted) => (value(key).is_some_and(|it| it == wanted), key),
-            Self::Count(prefix, comparison, wanted) => {
-                let below = || keys.below(prefix.as_bytes());
+        let value = keys.get(self.prefix()).map(|it| &it.value);
+        let below = || keys.below(self.prefix());
+        let holds = match self {
+            Self::Exists(_) => value.is_some(),
+            Self::IsMissing(_) => value.is_none(),
+            Self::HasValue(_, wanted) => value.is_some_and(|it| it == wanted),
+            Self::Count(_, comparison, wanted) => {
                 let count = below().zip(0..=*wanted).count() as u64;
-                let holds = match comparison {
+                match comparison {
                     Comparison::Equal => count == *wanted,
                     Comparison::AtLeast => count >= *wanted,
                     Comparison::AtMost => count <= *wanted,
-                };
-                return holds
-                    .then_some(())
-                    .ok_or_else(|| format!("the count is {}", below().count()));
+                }
             }
         };
-        holds.then_some(()).ok_or_else(|| match value(key) {
-            Some(value) => format!("the value is \"{}\"", shown(value)),
-            None => "the key is missing".to_owned(),
+        holds.then_some(()).ok_or_else(|| match (self, value) {
+            (Self::Count(..), _) => format!("the count is {}", below().count()),
+            (_, Some(value)) => format!("the value is \"{}\"", shown(value)),
+            (_, None) => "the key is missing".to_owned(),
         })
     }
 }

@@ -166,6 +166,7 @@ mod tests {
     use detcd_api::mvccpb::KeyValue;
 
     use super::super::Keys;
+    use super::super::tests::assert_finds;
     use super::*;
 
     const ROUNDS: u32 = 30;
@@ -196,13 +197,7 @@ mod tests {
     #[track_caller]
     fn expect(usual: impl Fn(u32) -> String, faulty: impl Fn(u32) -> String, wanted: Option<&str>) {
         let habits = Habits(vec![conduct(usual)]);
-        let findings = habits.broken_by(&conduct(faulty), SECOND * 10, SECOND * 20);
-        match wanted {
-            Some(wanted) => {
-                assert!(findings.iter().any(|it| it.message.contains(wanted)), "{findings:?}")
-            }
-            None => assert!(findings.is_empty(), "{findings:?}"),
-        }
+        assert_finds(&habits.broken_by(&conduct(faulty), SECOND * 10, SECOND * 20), wanted);
     }
 
     #[test]

@@ -350,25 +350,19 @@ impl Monitor {
         let now = self.journal.now();
         let (range, news) = self.client(ends).watches.answered(stream, response, now)?;
         let request = format!("watch {range}");
-        match news {
-            News::Created { start } => {
-                self.journal.note(ends, request, format!("from revision {start}"), Tone::Good);
-                return Some(range);
-            }
+        let is_created = matches!(news, News::Created { .. });
+        let (result, tone) = match news {
+            News::Created { start } => (format!("from revision {start}"), Tone::Good),
             News::Events { count, revision } => {
-                self.journal.note(
-                    ends,
-                    request,
-                    format!("revision {revision}, events: {count}"),
-                    Tone::Event,
-                );
+                (format!("revision {revision}, events: {count}"), Tone::Event)
             }
             News::Cancelled { cause, requested } => {
                 self.client(ends).retries.failed(&request, &cause, requested, now);
-                self.journal.note(ends, request, cause, Tone::Refused);
+                (cause, Tone::Refused)
             }
-        }
-        None
+        };
+        self.journal.note(ends, request, result, tone);
+        is_created.then_some(range)
     }
 
     /// Without an error, the client has closed the stream.

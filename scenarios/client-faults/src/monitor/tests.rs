@@ -63,14 +63,15 @@ impl Monitor {
 
     #[track_caller]
     fn reports(&self, wanted: Option<&str>) {
-        let findings = self.violations();
-        match wanted {
-            Some(wanted) => {
-                assert!(findings.iter().any(|it| it.message.contains(wanted)), "{findings:?}")
-            }
-            None => assert!(findings.is_empty(), "{findings:?}"),
-        }
+        assert_finds(&self.violations(), wanted);
     }
+}
+
+/// Without a wanted text, there must be no finding.
+#[track_caller]
+pub(super) fn assert_finds(findings: &[Finding], wanted: Option<&str>) {
+    let is_found = |text| findings.iter().any(|it| it.message.contains(text));
+    assert!(wanted.map_or(findings.is_empty(), is_found), "{findings:?}");
 }
 
 fn get(key: &'static str) -> Call {

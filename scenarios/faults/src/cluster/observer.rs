@@ -5,8 +5,8 @@ use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 use client_faults::Injector;
-use detcd_api::mvccpb::KeyValue;
-use detcd_machine::{Applied, Command, Event, Requester};
+use detcd_convert::messages::key_value;
+use detcd_machine::{Applied, Command, Requester};
 use detcd_node::observer::{Observation, Observer};
 use detcd_node::stop::Stop;
 use reports::Tone;
@@ -58,14 +58,7 @@ impl Observer for Reporter {
     }
 
     fn command_applied(&self, _: &Requester, _: &Command, applied: &Applied) {
-        let changes = applied.events.iter().map(|Event { kv, .. }| KeyValue {
-            key: kv.key.clone(),
-            value: kv.value.clone(),
-            create_revision: kv.create_revision,
-            mod_revision: kv.mod_revision,
-            version: kv.version,
-            lease: kv.lease,
-        });
+        let changes = applied.events.iter().map(|event| key_value(&event.kv));
         self.injector.monitor(|it| it.applied(applied.revision, changes));
     }
 }

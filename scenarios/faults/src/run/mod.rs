@@ -219,8 +219,7 @@ impl Runner {
 
     /// Prints the verdict of `trial`, and adds its record to `runs`.
     fn announce(&self, title: &str, trial: &Trial, runs: &mut Vec<Run>) {
-        let replay = report::replay_command(trial.seed, None, &self.options.report_dir);
-        let mut run = Run { replay, ..trial.record() };
+        let mut run = Run { replay: self.replay_command(&[], trial.seed, None), ..trial.record() };
         let Run { verdict, counts, .. } = run;
         say!("{title}: {verdict} (calls: {}, faults: {})", counts.operations, counts.faults);
         run.findings.iter().for_each(|it| say!("  {}: {}", it.checker, it.message));
@@ -231,8 +230,7 @@ impl Runner {
             // These steps depend on the run without faults, so the seed alone may give others.
             if Some(self.limits.get().faults) != self.setup.duration {
                 let script = self.path(trial.seed, ".txt");
-                run.replay =
-                    report::replay_command(trial.seed, Some(&script), &self.options.report_dir);
+                run.replay = self.replay_command(&[], trial.seed, Some(&script));
             }
         }
         runs.push(run);

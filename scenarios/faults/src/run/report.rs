@@ -49,7 +49,7 @@ impl Runner {
         let compares =
             !self.options.compare && Habits::CHECKS.contains(&&*failed.findings[0].checker);
         let flags: &[&str] = if compares { &["--compare"] } else { &[] };
-        run.replay = replay_command_with(flags, run.seed, Some(&path), &self.options.report_dir);
+        run.replay = self.replay_command(flags, run.seed, Some(&path));
         let rows = steps.iter().map(|step| vec![step.text.clone()]).collect();
         let size = |count| match count {
             1 => "1 step".to_owned(),
@@ -87,33 +87,34 @@ impl Runner {
         };
         Ok(reports::write(&self.options.report_dir, &campaign)?.index)
     }
-}
 
-/// The command line of this process, changed to run one seed once. Its report goes below `folder`.
-pub(super) fn replay_command(seed: u64, script: Option<&Path>, folder: &Path) -> String {
-    replay_command_with(&[], seed, script, folder)
-}
-
-fn replay_command_with(flags: &[&str], seed: u64, script: Option<&Path>, folder: &Path) -> String {
-    let mut replaced = vec!["--seeds", "--shrink", "--replays", "--jobs", "-j", "--report-dir"];
-    let mut added =
-        vec![format!("--seeds={seed}"), "--shrink=0s".to_owned(), "--replays=0".to_owned()];
-    added.push(format!("--report-dir={}", folder.join("replay").display()));
-    added.extend(flags.iter().map(|&flag| flag.to_owned()));
-    if let Some(script) = script {
-        replaced.extend(["--script", "--faults"]);
-        added.push(format!("--script={}", script.display()));
-    }
-    let (mut given, mut words) = (arguments(), Vec::new());
-    while let Some(word) = given.next().filter(|word| word != "--") {
-        if replaced.contains(&word.as_str()) {
-            given.next();
-        } else if word.split_once('=').is_none_or(|(flag, _)| !replaced.contains(&flag)) {
-            words.push(word);
+    /// The command line of this process, changed to run one seed once. Its report goes into a folder of its own.
+    pub(super) fn replay_command(
+        &self,
+        flags: &[&str],
+        seed: u64,
+        script: Option<&Path>,
+    ) -> String {
+        let mut replaced = vec!["--seeds", "--shrink", "--replays", "--jobs", "-j", "--report-dir"];
+        let mut added =
+            vec![format!("--seeds={seed}"), "--shrink=0s".to_owned(), "--replays=0".to_owned()];
+        added.push(format!("--report-dir={}", self.options.report_dir.join("replay").display()));
+        added.extend(flags.iter().map(|&flag| flag.to_owned()));
+        if let Some(script) = script {
+            replaced.extend(["--script", "--faults"]);
+            added.push(format!("--script={}", script.display()));
         }
+        let (mut given, mut words) = (arguments(), Vec::new());
+        while let Some(word) = given.next().filter(|word| word != "--") {
+            if replaced.contains(&word.as_str()) {
+                given.next();
+            } else if word.split_once('=').is_none_or(|(flag, _)| !replaced.contains(&flag)) {
+                words.push(word);
+            }
+        }
+        words.extend(added.into_iter().chain(["--".to_owned()]).chain(given));
+        shell_line(&words)
     }
-    words.extend(added.into_iter().chain(["--".to_owned()]).chain(given));
-    shell_line(&words)
 }
 
 pub(super) fn command_line() -> String {

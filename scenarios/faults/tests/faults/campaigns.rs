@@ -1,8 +1,6 @@
 //! The run without faults, the flags that prepare and check a run, and the summary.
 
-use crate::folder::Folder;
-
-const ONCE: &str = "--seeds 0 --shrink 0s --replays 0 --script script";
+use crate::folder::{Folder, ONCE};
 
 #[test]
 fn a_command_that_fails_without_faults_meets_none() {
@@ -16,10 +14,9 @@ fn findings_about_the_client_outrank_failed_commands() {
     // Seeds 1 and 2 fail, and seed 3 also writes a forbidden key.
     let program = r#"put; [ -e ran ] || exec touch ran
         [ $DETCD_FAULTS_SEED != 3 ] || post kv/put '{"key":"Yg=="}'; exit 1"#;
-    let folder = Folder::with_script("");
-    let mut command = Folder::command("--seeds 1..9 --faults expire-lease --shrink 0s --replays 0");
-    command.args(["--always", "count b <= 0"]);
-    let text = folder.expect(Folder::with_program(&mut command, program), 1, "0 passed, 3 failed");
+    let folder = Folder::with_script("").with_option("--always", "count b <= 0");
+    let flags = "--seeds 1..9 --faults expire-lease --shrink 0s --replays 0";
+    let text = folder.run(flags, program, 1, "0 passed, 3 failed");
     let summary = "findings about the client:
   1 × always: `count b <= 0` does not hold at revision 3: the count is 1 (seeds 3)
 failed commands where no check fired; their tests may expect a healthy etcd:
@@ -32,9 +29,7 @@ fn only_a_service_whose_copies_coexist_runs_in_parallel() {
     let flags = "--service --seeds 0..2 --faults pause-program --duration 100ms";
     let side_by_side = |program| {
         let folder = Folder::with_script("");
-        let output = Folder::with_program(&mut Folder::command(flags), program)
-            .current_dir(folder.path())
-            .output();
+        let output = folder.command(flags, program).current_dir(folder.path()).output();
         let text = String::from_utf8(output.unwrap().stdout).unwrap();
         assert!(text.contains("without faults: pass") && text.contains("0 failed"), "{text}");
         text.contains("8 copies work side by side")
@@ -45,16 +40,12 @@ fn only_a_service_whose_copies_coexist_runs_in_parallel() {
 
 #[test]
 fn faults_wait_for_a_condition() {
-    let folder = Folder::with_script("on first put lose-reply\nat 0s stall-watches for 1ms");
-    let run = |program, code, wanted| {
-        let mut command = Folder::command(ONCE);
-        command.args(["--start-when", "key b exists"]);
-        folder.expect(Folder::with_program(&mut command, program), code, wanted);
-    };
-    run("put && put", 2, "the condition of --start-when never held");
+    let folder = Folder::with_script("on first put lose-reply\nat 0s stall-watches for 1ms")
+        .with_option("--start-when", "key b exists");
+    folder.run(ONCE, "put && put", 2, "the condition of --start-when never held");
     let program = r#"put && send watch '{"create_request":{"key":"eA=="}}' && grep -m1 created <&3 && exec 5<&3 &&
         post kv/put '{"key":"Yg=="}' && while put; do :; done"#;
-    run(program, 0, "1 passed");
+    folder.run(ONCE, program, 0, "1 passed");
 }
 
 #[test]
@@ -75,14 +66,10 @@ checks without a chance: lease-leak, lost-key, lost-watch, unfenced-write, watch
 
 #[test]
 fn a_command_checks_an_invariant_after_the_run() {
-    let folder = Folder::with_script("");
-    let run = |program, code, wanted| {
-        let mut command = Folder::command(ONCE);
-        command.args(["--check", "ls $TMPDIR/done && test $ETCD_ENDPOINTS"]);
-        folder.expect(Folder::with_program(&mut command, program), code, wanted);
-    };
-    run("put; touch $TMPDIR/done", 0, "1 passed");
-    run("put", 1, "invariant: the command of --check failed");
+    let check = "ls $TMPDIR/done && test $ETCD_ENDPOINTS";
+    let folder = Folder::with_script("").with_option("--check", check);
+    folder.run(ONCE, "put; touch $TMPDIR/done", 0, "1 passed");
+    folder.run(ONCE, "put", 1, "invariant: the command of --check failed");
 }
 
 #[test]
@@ -101,9 +88,9 @@ fn a_service_is_compared_with_its_runs_without_faults() {
     let program = r#"echo >>runs; set() { post kv/put '{"key":"YQ==","value":"'$1'"}'; }
         for value in MQ== Mg== Mw== NA==; do set $value; post kv/range '{"key":"YQ=="}'; done
         [ $(wc -l <runs) != 3 ] || set MQ==; post kv/put '{"key":"Yg=="}'; sleep 600"#;
-    let mut command = Folder::command(&format!("{ONCE} --service --compare --recovery 100ms"));
-    Folder::with_program(command.args(["--start-when", "key b exists"]), program);
-    Folder::with_script("duration 100ms").expect(&mut command, 1, "lost-value: a fell from 4 to 1");
+    let folder = Folder::with_script("duration 100ms").with_option("--start-when", "key b exists");
+    let flags = format!("{ONCE} --service --compare --recovery 100ms");
+    folder.run(&flags, program, 1, "lost-value: a fell from 4 to 1");
 }
 
 #[test]

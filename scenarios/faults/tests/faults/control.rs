@@ -8,14 +8,7 @@ use crate::served::{Served, http};
 #[test]
 fn faults_hit_the_json_gateway() {
     let served = Served::start(&["--members=1"]);
-    let put = |key: &str| {
-        http(
-            served.endpoint(1),
-            "POST /v3/kv/put",
-            "Host: localhost",
-            &json!({ "key": key }).to_string(),
-        )
-    };
+    let put = |key: &str| served.post("kv/put", &json!({ "key": key }));
     served.inject("on second put below a lose-reply");
     served.inject("on first put below c fail-call with too-many-requests");
     // The keys are a, b, aa and c.
@@ -32,10 +25,8 @@ fn faults_hit_the_json_gateway() {
 #[test]
 fn an_expired_token_is_refused() {
     let served = Served::start(&["--members=1", "--auth"]);
-    let login =
-        json!({ "name": "root", "password": served.variables["ETCD_PASSWORD"] }).to_string();
-    let (_, answer) =
-        http(served.endpoint(1), "POST /v3/auth/authenticate", "Host: localhost", &login);
+    let login = json!({ "name": "root", "password": served.variables["ETCD_PASSWORD"] });
+    let (_, answer) = served.post("auth/authenticate", &login);
     let header = format!("Authorization: {}", answer["token"].as_str().unwrap());
     let put = || http(served.endpoint(1), "POST /v3/kv/put", &header, r#"{"key":"YQ=="}"#);
     assert_eq!(put().0, 200);

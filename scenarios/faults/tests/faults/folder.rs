@@ -13,35 +13,43 @@ post() { send "$@" && cat <&3; }
 put() { post kv/put '{"key":"YQ=="}' | grep '200 OK' >/dev/null; }
 "#;
 
-pub(crate) struct Folder(TempDir);
+/// The flags for a single run with the folder's script.
+pub(crate) const ONCE: &str = "--seeds 0 --shrink 0s --replays 0 --script script";
+
+pub(crate) struct Folder {
+    folder: TempDir,
+    option: Option<String>,
+}
 
 impl Folder {
     pub(crate) fn with_script(script: impl AsRef<[u8]>) -> Self {
         let folder = TempDir::new().unwrap();
         fs::create_dir(folder.path().join("tmp")).unwrap();
         fs::write(folder.path().join("script"), script).unwrap();
-        Self(folder)
+        Self { folder, option: None }
     }
 
-    pub(crate) fn command(flags: &str) -> Command {
+    /// Gives every run a flag whose value may have spaces.
+    pub(crate) fn with_option(self, flag: &str, value: &str) -> Self {
+        Self { option: Some(format!("{flag}={value}")), ..self }
+    }
+
+    pub(crate) fn command(&self, flags: &str, program: &str) -> Command {
         let mut command = Command::new(crate::PROGRAM);
         command.args(["run", "--members=1", "--report-dir=out"]).args(flags.split_whitespace());
+        command.args(&self.option).args(["--", "bash", "-c", &format!("{PRELUDE}{program}")]);
         command
-    }
-
-    pub(crate) fn with_program<'a>(command: &'a mut Command, program: &str) -> &'a mut Command {
-        command.args(["--", "bash", "-c", &format!("{PRELUDE}{program}")])
     }
 
     #[track_caller]
     pub(crate) fn run(&self, flags: &str, program: &str, code: i32, wanted: &str) -> String {
-        self.expect(Self::with_program(&mut Self::command(flags), program), code, wanted)
+        self.expect(&mut self.command(flags, program), code, wanted)
     }
 
     #[track_caller]
     pub(crate) fn expect(&self, command: &mut Command, code: i32, wanted: &str) -> String {
-        let temporary = self.0.path().join("tmp");
-        let output = command.current_dir(&self.0).env("TMPDIR", &temporary).output().unwrap();
+        let temporary = self.path().join("tmp");
+        let output = command.current_dir(self.path()).env("TMPDIR", &temporary).output().unwrap();
         let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert!(
             output.status.code() == Some(code) && text.contains(wanted),
@@ -53,10 +61,10 @@ impl Folder {
     }
 
     pub(crate) fn path(&self) -> &Path {
-        self.0.path()
+        self.folder.path()
     }
 
     pub(crate) fn read(&self, name: &str) -> String {
-        fs::read_to_string(self.0.path().join(name)).unwrap()
+        fs::read_to_string(self.path().join(name)).unwrap()
     }
 }

@@ -5,7 +5,7 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::Duration;
 
-use crate::folder::Folder;
+use crate::folder::{Folder, ONCE};
 
 #[test]
 fn a_failure_is_shrunk_replayed_and_reported() {
@@ -31,24 +31,22 @@ fn a_failure_is_shrunk_replayed_and_reported() {
 fn verdicts_have_their_exit_codes() {
     let folder =
         Folder::with_script("duration 60m\non second put lose-reply\neventually key a exists");
-    let once = "--seeds 0 --shrink 0s --replays 0 --script script";
-    folder.run(once, "put; put || put", 0, "1 passed");
-    folder.run(&format!("{once} --ignore exit-status"), "put; put", 0, "1 passed");
-    folder.run(once, "true", 1, "`key a exists` does not hold at the end");
-    folder.run(once, "put", 2, "its trigger did not fire");
-    folder.run("--seeds 0", "true", 2, "the command made no call");
-    folder.run(
-        "--seeds 0 --faults none --service --duration 100ms",
-        "put; sleep 600",
-        0,
-        "1 passed",
-    );
-    folder.run(
-        "--seeds 0..3 --faults none --keep-going",
-        "[ $DETCD_FAULTS_SEED = 1 ] || put",
-        2,
-        "2 passed",
-    );
+    for (flags, program, code, wanted) in [
+        (ONCE, "put; put || put", 0, "1 passed"),
+        (&format!("{ONCE} --ignore exit-status"), "put; put", 0, "1 passed"),
+        (ONCE, "true", 1, "`key a exists` does not hold at the end"),
+        (ONCE, "put", 2, "its trigger did not fire"),
+        ("--seeds 0", "true", 2, "the command made no call"),
+        ("--seeds 0 --faults none --service --duration 100ms", "put; sleep 600", 0, "1 passed"),
+        (
+            "--seeds 0..3 --faults none --keep-going",
+            "[ $DETCD_FAULTS_SEED = 1 ] || put",
+            2,
+            "2 passed",
+        ),
+    ] {
+        folder.run(flags, program, code, wanted);
+    }
 }
 
 #[test]
@@ -64,12 +62,7 @@ fn a_step_of_the_control_api_must_have_an_effect() {
 #[test]
 fn a_paused_program_gets_a_signal_to_continue() {
     let program = "trap 'exit 0' CONT; put; for _ in {1..600}; do sleep 0.1; done; exit 1";
-    Folder::with_script("on first put pause program for 10ms").run(
-        "--script script --seeds 0",
-        program,
-        0,
-        "1 passed",
-    );
+    Folder::with_script("on first put pause program for 10ms").run(ONCE, program, 0, "1 passed");
 }
 
 #[test]
@@ -79,13 +72,9 @@ fn the_certificates_work_with_openssl() {
         -verify_return_error -verify_ip 127.0.0.1 ${ETCD_CERT:+-cert $ETCD_CERT -key $ETCD_KEY} | grep '200 OK'"#;
     let (folder, once) = (Folder::with_script(""), "--script script --seeds 0 --replays 0");
     folder.run(&format!("{once} --tls"), program, 0, "1 passed");
-    folder.run(&format!("{once} --client-cert-auth"), program, 0, "1 passed");
-    folder.run(
-        &format!("{once} --client-cert-auth"),
-        &format!("unset ETCD_CERT; {program}"),
-        1,
-        "exit-status",
-    );
+    let mutual = format!("{once} --client-cert-auth");
+    folder.run(&mutual, program, 0, "1 passed");
+    folder.run(&mutual, &format!("unset ETCD_CERT; {program}"), 1, "exit-status");
 }
 
 #[test]

@@ -41,6 +41,11 @@ impl Served {
         Channel::tcp([self.endpoint(member)]).unwrap().client()
     }
 
+    /// Calls the JSON gateway of the first member.
+    pub(crate) fn post(&self, route: &str, body: &Value) -> (u16, Value) {
+        http(self.endpoint(1), &format!("POST /v3/{route}"), "Host: localhost", &body.to_string())
+    }
+
     pub(crate) fn control(&self, route: &str, body: &str) -> (u16, Value) {
         http(&self.variables["DETCD_FAULTS_URL"], route, "Host: localhost", body)
     }

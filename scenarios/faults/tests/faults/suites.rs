@@ -7,9 +7,8 @@ use std::process::Command;
 
 use tokio::net::TcpSocket;
 
-use crate::folder::{Folder, PRELUDE};
+use crate::folder::{Folder, ONCE, PRELUDE};
 
-const ONCE: &str = "--seeds 0 --shrink 0s --replays 0 --script script";
 /// `start NAME PORT FLAG...` starts a server as many suites do, and waits for its log line.
 const START: &str = r#"start() {
     url=http://127.0.0.1:$2; : >$1.log
@@ -124,7 +123,7 @@ fn a_member_joins_while_a_fault_keeps_the_cluster_down() {
 #[test]
 fn an_invariant_is_checked_on_each_cluster_of_the_suite() {
     let [port] = free_ports();
-    let folder = Folder::with_script("");
+    let folder = Folder::with_script("").with_option("--check", "bash check");
     fs::write(folder.path().join("check"), format!("{PRELUDE}{START} echo >>checks; has_key"))
         .unwrap();
     let run = |last_call, code, wanted| {
@@ -132,9 +131,7 @@ fn an_invariant_is_checked_on_each_cluster_of_the_suite() {
         let program = format!(
             "{START} rm -rf checks *.etcd; start a {port}; put; kill $!; wait $!; start b {port}; {last_call}"
         );
-        let mut command = Folder::command(ONCE);
-        command.args(["--check", "bash check"]);
-        folder.expect(Folder::with_program(&mut command, &program), code, wanted);
+        folder.run(ONCE, &program, code, wanted);
         assert_eq!(folder.read("checks"), "\n\n");
     };
     run("put", 0, "1 passed");
