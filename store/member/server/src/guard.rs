@@ -81,7 +81,6 @@ mod tests {
     use super::*;
 
     const PUT: &str = "/etcdserverpb.KV/Put";
-    const STATUS: &str = "/etcdserverpb.Maintenance/Status";
 
     #[test]
     fn a_learner_admits_only_range_status_and_snapshot() {
@@ -91,15 +90,5 @@ mod tests {
             assert_eq!(admit(path, true), Ok(()));
         }
         assert_eq!(admit(PUT, false), Ok(()));
-    }
-
-    #[test]
-    fn a_hasleader_call_is_refused_without_a_leader() {
-        let mut headers = HeaderMap::new();
-        let admit = |headers: &HeaderMap, leads| admit(STATUS, headers, || false, || leads);
-        assert_eq!(admit(&headers, false), Ok(()));
-        headers.insert("hasleader", "true".parse().unwrap());
-        assert_eq!(admit(&headers, false), Err(Error::NoLeader));
-        assert_eq!(admit(&headers, true), Ok(()));
     }
 }

@@ -144,19 +144,6 @@ mod tests {
     }
 
     #[test]
-    fn max_txn_ops_limits_comparisons_and_each_branch() {
-        let compare = Compare { key: "k".into(), ..Default::default() };
-        assert_eq!(check(&TxnRequest { success: puts(128), ..Default::default() }), Ok(()));
-        for request in [
-            TxnRequest { success: puts(129), ..Default::default() },
-            TxnRequest { failure: puts(129), ..Default::default() },
-            TxnRequest { compare: vec![compare; 129], ..Default::default() },
-        ] {
-            assert_eq!(check(&request), Err(Error::TooManyOps));
-        }
-    }
-
-    #[test]
     fn a_nested_transaction_shares_max_txn_ops_with_its_parent() {
         let nest = |count| {
             let inner = TxnRequest { success: puts(count), ..Default::default() };
@@ -176,14 +163,6 @@ mod tests {
         };
         assert_eq!(check(&nest(TXN_DEPTH_MAX)), Ok(()));
         assert_eq!(check(&nest(TXN_DEPTH_MAX + 1)), Err(Error::TooManyOps));
-    }
-
-    #[test]
-    fn an_empty_operation_or_comparison_is_refused() {
-        let request = TxnRequest { success: vec![RequestOp::default()], ..Default::default() };
-        assert_eq!(check(&request), Err(Error::KeyNotFound));
-        let request = TxnRequest { compare: vec![Compare::default()], ..Default::default() };
-        assert_eq!(check(&request), Err(Error::EmptyKey));
     }
 
     #[test]

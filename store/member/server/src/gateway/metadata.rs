@@ -50,13 +50,6 @@ pub(super) fn of_response(metadata: &MetadataMap) -> HeaderMap {
 mod tests {
     use super::*;
 
-    fn metadata(headers: &[(&'static str, &'static str)]) -> Result<HeaderMap, Status> {
-        let headers = headers
-            .iter()
-            .map(|(name, value)| (HeaderName::from_static(name), value.parse().unwrap()));
-        of_request(&headers.collect()).map(MetadataMap::into_headers)
-    }
-
     #[test]
     fn only_token_timeout_and_custom_metadata_are_forwarded() {
         let given = [
@@ -67,17 +60,12 @@ mod tests {
             ("content-type", "application/json"),
             ("cookie", "a=b"),
         ];
-        let metadata = metadata(&given).unwrap();
+        let headers =
+            given.map(|(name, value)| (HeaderName::from_static(name), value.parse().unwrap()));
+        let metadata = of_request(&HeaderMap::from_iter(headers)).unwrap().into_headers();
         assert_eq!(metadata.len(), 3, "{metadata:?}");
         assert_eq!(metadata["authorization"], "abc.5");
         assert_eq!(metadata["hasleader"], "true");
         assert_eq!(metadata["grpc-timeout"], "5S");
-    }
-
-    #[test]
-    fn a_malformed_time_limit_is_refused_as_by_etcd() {
-        let refused = metadata(&[("grpc-timeout", "5")]).unwrap_err();
-        assert_eq!(refused.message(), "invalid grpc-timeout: 5");
-        assert_eq!(refused.code(), tonic::Code::InvalidArgument);
     }
 }

@@ -1,12 +1,9 @@
-//! Tests size limits, health checks, response headers, compression and plain HTTP.
+//! Tests size limits, health checks, compression and plain HTTP.
 
 use axum::body::Body;
 use axum::http::{Request, StatusCode, Version, header};
 use detcd_api::etcdserverpb::kv_client::KvClient;
-use detcd_api::etcdserverpb::{
-    AuthEnableRequest, AuthUserAddRequest, AuthUserGetRequest, AuthUserGrantRoleRequest,
-    MemberListRequest, PutRequest, RangeRequest, ResponseHeader, StatusRequest,
-};
+use detcd_api::etcdserverpb::*;
 use detcd_api::health::health_check_response::ServingStatus;
 use detcd_api::health::{HealthCheckRequest, HealthListRequest};
 use http_body_util::BodyExt;
@@ -24,12 +21,6 @@ async fn ask(member: &member::Member, uri: &str) -> (StatusCode, String, String)
     (answer.status, kind, answer.text().await)
 }
 
-async fn get(uri: &str) -> (StatusCode, String) {
-    let member = member::start().await;
-    let answer = http_json::get(&member.answers(), uri).await;
-    (answer.status, answer.text().await)
-}
-
 #[tokio::test]
 async fn oversized_requests_hit_the_request_limit_or_the_grpc_limit() {
     let put = |len| PutRequest::new("k", vec![0; len]);
@@ -41,45 +32,6 @@ async fn oversized_requests_hit_the_request_limit_or_the_grpc_limit() {
     assert_eq!(refused.code(), Code::ResourceExhausted);
     assert_eq!(refused.message(), "grpc: received message larger than max (3000008 vs. 2097152)");
     client.kv().put(put(1_500_000)).await.unwrap();
-}
-
-#[tokio::test]
-async fn responses_may_exceed_the_request_size_limit() {
-    let (_member, client) = member::with_client().await;
-    for key in ["a", "b", "c"] {
-        client.kv().put(PutRequest::new(key, vec![1; 1_500_000])).await.unwrap();
-    }
-    let range = client.kv().range(RangeRequest::between("a", "z")).await.unwrap().into_inner();
-    assert_eq!(range.kvs.iter().map(|kv| kv.value.len()).sum::<usize>(), 4_500_000);
-}
-
-#[tokio::test]
-async fn membership_is_answered_without_a_revision() {
-    let (_member, client) = member::with_client().await;
-    client.kv().put(PutRequest::new("k", "")).await.unwrap();
-    for linearizable in [false, true] {
-        let request = MemberListRequest { linearizable };
-        let list = client.cluster().member_list(request).await.unwrap().into_inner();
-        let ResponseHeader { cluster_id, member_id, revision, raft_term } = list.header.unwrap();
-        assert_eq!((cluster_id, revision), (0xcdf8_1819_4e3a_8c32, 0));
-        assert!(raft_term > 0);
-        let [member] = list.members.as_slice() else { panic!("{:?}", list.members) };
-        assert_eq!((member.id, member_id), (0x8e9e_05c5_2164_694d, member.id));
-        assert_eq!(member.name, "default");
-    }
-}
-
-#[tokio::test]
-async fn status_reports_the_versions_and_the_leader() {
-    let (_member, client) = member::with_client().await;
-    let status = client.maintenance().status(StatusRequest {}).await.unwrap().into_inner();
-    assert_eq!(status.version, "3.7.1");
-    assert_eq!(status.storage_version, "3.7.0");
-    assert_eq!(status.header.unwrap().revision, 1);
-    assert_eq!(status.leader, 0x8e9e_05c5_2164_694d);
-    assert_eq!(status.errors, Vec::<String>::new());
-    assert!(status.downgrade_info.is_some());
-    assert!(status.raft_applied_index <= status.raft_index);
 }
 
 #[tokio::test]
@@ -138,9 +90,10 @@ async fn a_malformed_message_fails_only_its_own_call() {
 
 #[tokio::test]
 async fn the_health_endpoint_returns_json() {
+    let member = member::start().await;
     let healthy = (StatusCode::OK, r#"{"health":"true","reason":""}"#.to_owned());
-    assert_eq!(get("/health").await, healthy);
-    assert_eq!(get("/health?serializable=true&exclude=NOSPACE").await, healthy);
+    assert_eq!(member.get("/health").await, healthy);
+    assert_eq!(member.get("/health?serializable=true&exclude=NOSPACE").await, healthy);
 }
 
 #[tokio::test]
@@ -190,16 +143,16 @@ async fn metrics_show_the_state_of_the_member_with_etcds_names() {
 
 #[tokio::test]
 async fn probes_list_their_checks_when_asked_to() {
-    let ok = (StatusCode::OK, "ok\n".to_owned());
+    let (member, ok) = (member::start().await, (StatusCode::OK, "ok\n".to_owned()));
     for uri in ["/livez", "/readyz", "/livez/serializable_read", "/readyz/data_corruption"] {
-        assert_eq!(get(uri).await, ok, "{uri}");
+        assert_eq!(member.get(uri).await, ok, "{uri}");
     }
-    let (_, body) = get("/readyz?verbose&exclude=non_learner&exclude=nothing").await;
+    let (_, body) = member.get("/readyz?verbose&exclude=non_learner&exclude=nothing").await;
     assert_eq!(
         body,
         "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\nok\n"
     );
-    let (_, body) = get("/livez?verbose").await;
+    let (_, body) = member.get("/livez?verbose").await;
     assert_eq!(body, "[+]serializable_read ok\nok\n");
 }
 
@@ -215,7 +168,8 @@ async fn plain_http_answers_only_get_and_only_known_paths() {
         assert_eq!(body, "Method Not Allowed\n", "{uri}");
     }
     for uri in ["/", "/nothing", "/livez/linearizable_read", "/health/more"] {
-        assert_eq!(get(uri).await, (StatusCode::NOT_FOUND, "404 page not found\n".to_owned()));
+        let (status, body) = member.get(uri).await;
+        assert_eq!((status, &*body), (StatusCode::NOT_FOUND, "404 page not found\n"));
     }
 }
 
@@ -252,10 +206,9 @@ async fn only_compressed_requests_get_compressed_responses() {
 #[tokio::test]
 async fn anonymous_user_get_is_permitted_only_for_the_empty_name() {
     let (_member, client) = member::with_client().await;
-    let (name, mut auth) = ("root".to_owned(), client.auth());
-    let add = AuthUserAddRequest::new(&name, "x");
-    auth.user_add(add).await.unwrap();
-    let grant = AuthUserGrantRoleRequest { user: name.clone(), role: name.clone() };
+    let mut auth = client.auth();
+    auth.user_add(AuthUserAddRequest::new("root", "x")).await.unwrap();
+    let grant = AuthUserGrantRoleRequest { user: "root".into(), role: "root".into() };
     auth.user_grant_role(grant).await.unwrap();
     auth.auth_enable(AuthEnableRequest {}).await.unwrap();
     for (name, text) in

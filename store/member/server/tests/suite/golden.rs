@@ -78,7 +78,6 @@ async fn replay(lines: &str) -> usize {
     let started = member::start().await;
     let member = started.answers();
     knows_its_version(&member).await;
-    let mut compared = 0;
     let mut token: Option<String> = None;
     let mut listed = false;
     let begin = <TokioRuntime as AsyncRuntime>::Instant::now();
@@ -93,7 +92,6 @@ async fn replay(lines: &str) -> usize {
         // Where the recording has status 401, the request was sent with an invalid token.
         let wrong = (line["status"] == 401).then_some("wrong.1");
         let caller = Caller { member: &member, token: wrong.or(token.as_deref()) };
-        compared += 1;
         match path.as_str() {
             "/v3/watch" => {
                 watch(&caller, &request, &response).await;
@@ -110,7 +108,7 @@ async fn replay(lines: &str) -> usize {
         // leases and their keys have expired on this member too.
         let lists = path == "/v3/lease/leases";
         let stays = |answer: &Json| {
-            waits && has_keys(answer) || lists && answer["leases"] != response["leases"]
+            waits && answer.get("kvs").is_some() || lists && answer["leases"] != response["leases"]
         };
         for _ in 0..WAITS_MAX {
             if status != 200 || !stays(&answer) {
@@ -130,7 +128,7 @@ async fn replay(lines: &str) -> usize {
         assert_same(&answer, &response, &at);
         assert_eq!(line["status"], status, "{at}");
     }
-    compared
+    lines.lines().count()
 }
 
 /// Waits until the leader has set the cluster version, which etcd had done before it was recorded. This must happen
@@ -192,14 +190,8 @@ fn mask_learner(answer: &mut Json) {
     }
 }
 
-/// Masks the size of the database and the hash of its file, because they differ between runs.
+/// Masks the hash of the database file, because it differs between runs.
 fn mask_file(answer: &mut Json) {
-    for field in ["dbSize", "dbSizeInUse"] {
-        if let Some(size) = answer.get_mut(field) {
-            let bytes = size.as_str().and_then(|size| size.parse().ok()).unwrap_or(0_u64);
-            *size = if bytes > 0 { "(bytes)" } else { "nothing" }.into();
-        }
-    }
     // Mask only the result of `Hash`. A `HashKV` response, recognized by its revision fields, must have etcd's hash.
     if answer.get("hash_revision").is_none()
         && answer.get("compact_revision").is_none()
@@ -207,10 +199,6 @@ fn mask_file(answer: &mut Json) {
     {
         *hash = if hash.is_number() { "(hash)" } else { "none" }.into();
     }
-}
-
-fn has_keys(range: &Json) -> bool {
-    range.get("kvs").is_some()
 }
 
 /// Compares the stream's first messages with those that etcd sent during one second of recording. A keep-alive stream
@@ -255,17 +243,14 @@ async fn watch(caller: &Caller<'_>, request: &Json, response: &Json) {
 /// Expands the placeholders that the recording uses for very long requests.
 fn spell_out(request: &Json) -> Json {
     let put = |n: usize| json!({ "request_put": { "key": base64(&format!("k{n}")) } });
+    let puts = |count| json!({ "success": (0..count).map(put).collect::<Json>() });
     match request.as_str() {
         None if request["value"] == "(base64 of 1600000 times x)" => {
             json!({ "key": request["key"], "value": base64(&"x".repeat(1_600_000)) })
         }
         None => request.clone(),
-        Some("success: 128 puts of k0..k127") => {
-            json!({ "success": (0..128).map(put).collect::<Json>() })
-        }
-        Some("success: 129 puts of k0..k128") => {
-            json!({ "success": (0..129).map(put).collect::<Json>() })
-        }
+        Some("success: 128 puts of k0..k127") => puts(128),
+        Some("success: 129 puts of k0..k128") => puts(129),
         Some("129 compares") => json!({ "compare": vec![json!({ "key": "YQ==" }); 129] }),
         Some("failure: 129 ranges") => {
             json!({ "failure": vec![json!({ "request_range": { "key": "YQ==" } }); 129] })

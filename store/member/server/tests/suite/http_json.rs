@@ -1,7 +1,5 @@
 //! Sends HTTP requests to a member, such as those of the gateway's clients.
 
-use std::collections::VecDeque;
-
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use http::{HeaderMap, Request, StatusCode};
@@ -20,16 +18,14 @@ pub(crate) struct Answer {
     pub(crate) status: StatusCode,
     pub(crate) headers: HeaderMap,
     body: Body,
-    /// Complete lines of a stream that have not been returned yet.
-    lines: VecDeque<String>,
+    /// The text that has arrived, but has not been returned yet.
     rest: String,
 }
 
 pub(crate) async fn send(member: &Channel, request: Request<Body>) -> Answer {
     let Ok(response) = member.clone().call(request).await;
     let (head, body) = response.into_parts();
-    let (lines, rest) = Default::default();
-    Answer { status: head.status, headers: head.headers, body, lines, rest }
+    Answer { status: head.status, headers: head.headers, body, rest: String::new() }
 }
 
 pub(crate) async fn get(member: &Channel, path: &str) -> Answer {
@@ -41,11 +37,10 @@ where
     B: http_body::Body<Data = Bytes> + Send + 'static,
     B::Error: Into<StdError>,
 {
-    let request = Request::post(path);
-    let request = match token {
-        Some(token) => request.header("authorization", token),
-        None => request,
-    };
+    let mut request = Request::post(path);
+    if let Some(token) = token {
+        request = request.header("authorization", token);
+    }
     send(member, request.body(Body::new(body)).unwrap()).await
 }
 
@@ -78,16 +73,14 @@ impl Answer {
     /// Returns the next line of a stream, or `None` after its end.
     pub(crate) async fn line(&mut self) -> Option<Json> {
         loop {
-            if let Some(line) = self.lines.pop_front() {
-                return Some(serde_json::from_str(&line).unwrap());
+            if let Some((line, rest)) = self.rest.split_once('\n') {
+                let line = serde_json::from_str(line).unwrap();
+                self.rest = rest.to_owned();
+                return Some(line);
             }
             if !self.receive().await {
                 assert_eq!(self.rest, "", "every line is complete");
                 return None;
-            }
-            while let Some((line, rest)) = self.rest.split_once('\n') {
-                self.lines.push_back(line.to_owned());
-                self.rest = rest.to_owned();
             }
         }
     }

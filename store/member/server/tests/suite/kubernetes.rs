@@ -39,12 +39,13 @@ fn conflict(response: &TxnResponse) -> &RangeResponse {
 }
 
 async fn list(api: &Api, from: &str, limit: i64, revision: i64) -> RangeResponse {
-    let request = RangeRequest {
-        limit,
-        revision,
-        ..RangeRequest::between(from.to_owned(), "/registry/pods0")
-    };
-    api.kv().range(request).await.unwrap().into_inner()
+    let pods = RangeRequest::between(from.to_owned(), "/registry/pods0");
+    api.kv().range(RangeRequest { limit, revision, ..pods }).await.unwrap().into_inner()
+}
+
+async fn count(api: &Api, kind: &str) -> RangeResponse {
+    let all = RangeRequest::between(format!("/registry/{kind}/"), format!("/registry/{kind}0"));
+    api.kv().range(RangeRequest { count_only: true, ..all }).await.unwrap().into_inner()
 }
 
 #[tokio::test]
@@ -82,11 +83,7 @@ async fn all_pages_of_a_list_use_the_revision_of_the_first_page() {
         write(&api, &format!("/registry/pods/p{number:02}"), 0, "x", 0).await;
     }
     write(&api, "/registry/services/s", 0, "other", 0).await;
-    let count = RangeRequest {
-        count_only: true,
-        ..RangeRequest::between("/registry/pods/", "/registry/pods0")
-    };
-    assert_eq!(api.kv().range(count).await.unwrap().into_inner().count, 25, "U4");
+    assert_eq!(count(&api, "pods").await.count, 25, "U4");
     let first = list(&api, "/registry/pods/", 10, 0).await;
     let pinned = revision(first.header);
     let (mut seen, mut page) = (Vec::new(), first);
@@ -172,22 +169,17 @@ async fn one_api_server_compacts_and_old_revisions_fail_with_etcds_text() {
     }
     // All API servers try to write this key at regular intervals. The write succeeds only with the key's current
     // version, so only one server wins and compacts (U13).
-    let turn = |time: i64| {
-        let compare = Compare {
-            result: CompareResult::Equal.into(),
-            target: CompareTarget::Version.into(),
-            key: "compact_rev_key".into(),
-            target_union: Some(TargetUnion::Version(time)),
-            ..Default::default()
-        };
-        TxnRequest {
-            compare: vec![compare],
-            success: vec![PutRequest::new("compact_rev_key", "4").into()],
-            failure: vec![RangeRequest::key("compact_rev_key").into()],
-        }
+    let compare = Compare {
+        result: CompareResult::Equal.into(),
+        target: CompareTarget::Version.into(),
+        key: "compact_rev_key".into(),
+        target_union: Some(TargetUnion::Version(0)),
+        ..Default::default()
     };
-    assert!(api.kv().txn(turn(0)).await.unwrap().into_inner().succeeded);
-    let late = api.kv().txn(turn(0)).await.unwrap().into_inner();
+    let put = PutRequest::new("compact_rev_key", "4");
+    let turn = TxnRequest { compare: vec![compare], ..guarded("compact_rev_key", 0, put) };
+    assert!(api.kv().txn(turn.clone()).await.unwrap().into_inner().succeeded);
+    let late = api.kv().txn(turn).await.unwrap().into_inner();
     assert_eq!(conflict(&late).kvs[0].version, 1);
     api.kv().compact(CompactionRequest { revision: 4, physical: false }).await.unwrap();
     let text = "etcdserver: mvcc: required revision has been compacted";
@@ -210,16 +202,11 @@ async fn events_that_share_a_lease_are_deleted_in_one_revision() {
         let put = write(&api, &format!("/registry/events/e{number:04}"), 0, "x", lease).await;
         assert!(put.succeeded);
     }
-    let range = RangeRequest {
-        count_only: true,
-        ..RangeRequest::between("/registry/events/", "/registry/events0")
-    };
-    let before = api.kv().range(range.clone()).await.unwrap().into_inner();
+    let before = count(&api, "events").await;
     let revoke = LeaseRevokeRequest { id: lease };
     let revoked = api.lease().lease_revoke(revoke).await.unwrap().into_inner();
     assert_eq!(revision(revoked.header), revision(before.header) + 1, "U14: all at one revision");
-    let after = api.kv().range(range).await.unwrap().into_inner();
-    assert_eq!((before.count, after.count), (1000, 0));
+    assert_eq!((before.count, count(&api, "events").await.count), (1000, 0));
 }
 
 #[tokio::test]

@@ -6,7 +6,6 @@ use detcd_api::etcdserverpb::response_op::Response;
 use detcd_api::etcdserverpb::{PutRequest, RangeRequest, RangeResponse, RequestOp, TxnRequest};
 use tonic::codec::CompressionEncoding;
 
-use crate::http_json::post;
 use crate::member::{self, Channel};
 
 const KEYS: usize = 2_500;
@@ -84,7 +83,7 @@ async fn a_large_range_is_complete_in_a_stream_with_gzip_and_as_json() {
     let mut compressing = client.kv().send_compressed(gzip).accept_compressed(gzip);
     assert!(compressing.range(RangeRequest::all()).await.unwrap().into_inner().kvs == expected);
 
-    let body = r#"{"key": "AA==", "range_end": "AA=="}"#.to_owned();
-    let json = post(&member.answers(), "/v3/kv/range", None, body).await.json().await;
+    let body = r#"{"key": "AA==", "range_end": "AA=="}"#;
+    let json = member.post("/v3/kv/range", body).await.json().await;
     assert_eq!(json["kvs"].as_array().unwrap().len(), KEYS);
 }

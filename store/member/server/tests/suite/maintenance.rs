@@ -3,17 +3,12 @@
 use axum::http::StatusCode;
 use detcd_api::Client;
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
-use detcd_api::etcdserverpb::{
-    AlarmMember, AlarmRequest, AlarmType, CompactionRequest, DefragmentRequest, DeleteRangeRequest,
-    HashKvRequest, HashRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest, RangeRequest,
-    SnapshotRequest, StatusRequest, StatusResponse, TxnRequest, response_op,
-};
+use detcd_api::etcdserverpb::*;
 use detcd_bolt::Database;
 use detcd_etcd_format::SnapshotContent;
 use prost::Message;
 use tonic::Code;
 
-use crate::http_json;
 use crate::member::{self, Channel};
 
 const MEMBER: u64 = 0x8e9e_05c5_2164_694d;
@@ -26,13 +21,10 @@ fn alarm(action: AlarmAction, alarm: AlarmType) -> AlarmRequest {
     AlarmRequest { action: action.into(), member_id: MEMBER, alarm: alarm.into() }
 }
 
-async fn get(member: &member::Member, uri: &str) -> (StatusCode, String) {
-    let answer = http_json::get(&member.answers(), uri).await;
-    (answer.status, answer.text().await)
-}
-
 async fn status(client: &Client<Channel>) -> StatusResponse {
-    client.maintenance().status(StatusRequest {}).await.unwrap().into_inner()
+    let status = client.maintenance().status(StatusRequest {}).await.unwrap().into_inner();
+    assert!(status.raft_applied_index <= status.raft_index);
+    status
 }
 
 /// The first write beyond the quota raises the alarm, which health checks report. Requests that free space still work
@@ -55,16 +47,15 @@ async fn a_write_beyond_the_quota_is_refused_and_raises_the_alarm() {
     let status = status(&client).await;
     assert_eq!(status.errors, ["memberID:10276657743932975437 alarm:NOSPACE "]);
     assert_eq!(status.db_size_quota, 100_000);
-    let (code, body) = get(&member, "/health").await;
+    let (code, body) = member.get("/health").await;
     assert_eq!(code, StatusCode::SERVICE_UNAVAILABLE);
     assert_eq!(body, "{\"health\":\"false\",\"reason\":\"ALARM NOSPACE\"}\n");
-    assert_eq!(get(&member, "/health?exclude=NOSPACE").await.0, StatusCode::OK);
+    assert_eq!(member.get("/health?exclude=NOSPACE").await.0, StatusCode::OK);
 
     // Small writes are refused, too, while the alarm is active.
     client.kv().put(put("c", b"")).await.unwrap_err();
     client.kv().delete_range(DeleteRangeRequest::key("a")).await.unwrap();
-    let compact = CompactionRequest { revision: 3, physical: true };
-    client.kv().compact(compact).await.unwrap();
+    client.kv().compact(CompactionRequest { revision: 3, physical: true }).await.unwrap();
     client.maintenance().alarm(alarm(AlarmAction::Deactivate, AlarmType::Nospace)).await.unwrap();
     client.kv().put(put("b", &[0; 60_000])).await.unwrap();
 }
@@ -79,7 +70,7 @@ async fn a_corrupt_cluster_answers_reads_only() {
         (refused.code(), refused.message()),
         (Code::DataLoss, "etcdserver: corrupt cluster")
     );
-    let (code, body) = get(&member, "/readyz").await;
+    let (code, body) = member.get("/readyz").await;
     assert_eq!(code, StatusCode::SERVICE_UNAVAILABLE);
     assert!(body.contains("[-]data_corruption failed: alarm activated: CORRUPT"), "{body}");
     client.maintenance().alarm(alarm(AlarmAction::Deactivate, AlarmType::Corrupt)).await.unwrap();
@@ -92,11 +83,8 @@ async fn a_physical_compaction_answers_when_the_rows_are_gone() {
     let (_member, client) = member::with_client().await;
     let value = [7; 100];
     for _ in 0..4 {
-        let puts = (0..1500).map(|number| {
-            let (client, key) = (&client, format!("{number}"));
-            async move { client.kv().put(put(&key, &value)).await.unwrap() }
-        });
-        futures_util::future::join_all(puts).await;
+        let write = async |n| client.kv().put(put(&format!("{n}"), &value)).await.unwrap();
+        futures_util::future::join_all((0..1500).map(write)).await;
     }
     // This compaction removes nothing. It flushes the puts to the database, so that `before` includes their size.
     client.kv().compact(CompactionRequest { revision: 1, physical: true }).await.unwrap();
@@ -163,9 +151,9 @@ async fn hash_kv_refuses_future_and_compacted_revisions() {
         hash(2).await.unwrap_err().message(),
         "etcdserver: mvcc: required revision has been compacted"
     );
-    // The hash at revision 3 must be the same before and after compacting to 3, even if rows are already removed.
     let nothing = crc32c::crc32c(b"key");
     assert_eq!(hash(-1).await.unwrap().into_inner().hash, nothing, "before the first revision");
+    // The hash at revision 3 must be the same before and after compacting to 3, even if rows are already removed.
     let after = hash(3).await.unwrap().into_inner();
     assert_eq!((after.hash, after.compact_revision), (before.hash, -1));
     // At a negative revision, the hash covers no rows. etcd returns the same value.
@@ -196,8 +184,7 @@ async fn the_hash_covers_old_rows_only_while_they_are_visible() {
     let of = |rows: &[Vec<u8>]| crc32c::crc32c(&[b"key", &rows.concat()[..]].concat());
     assert_eq!(hash().await, of(&rows[2..]));
 
-    let all = DeleteRangeRequest { key: "a".into(), range_end: "z".into(), prev_kv: false };
-    client.kv().delete_range(all).await.unwrap();
+    client.kv().delete_range(DeleteRangeRequest::between("a", "z")).await.unwrap();
     for (key, sub) in [b"a", b"b", b"c"].into_iter().zip(0i64..) {
         rows.push([&7i64.to_be_bytes()[..], b"_", &sub.to_be_bytes(), b"t\x0a\x01", key].concat());
     }
@@ -287,12 +274,10 @@ async fn a_snapshot_is_a_database_file_followed_by_its_hash() {
     assert_eq!(names[..6], expected);
     assert_eq!(names[6..], ["lease", "members", "members_removed", "meta"]);
     assert_eq!(SnapshotContent::open(&source).unwrap().state().unwrap().alarms.len(), 8);
-    let mut rows = 0;
     let mut entries = database.entries(&buckets[&b"key"[..]]).unwrap();
-    let mut last = Vec::new();
+    let (mut rows, mut last) = (0, Vec::new());
     while let Some((key, _)) = entries.next().unwrap() {
-        rows += 1;
-        last = key.to_vec();
+        (rows, last) = (rows + 1, key.to_vec());
     }
     // 300 keys at the compacted revision 400, 101 later puts, and the deletion.
     assert_eq!((rows, last.len()), (402, 18));
@@ -338,7 +323,7 @@ async fn sizes_show_only_space_that_counts_or_can_be_freed() {
     let (total, used) = sizes(1).await;
     assert!((1_260_000..1_300_000).contains(&used) && total == used, "{used} of {total}");
     client.kv().delete_range(DeleteRangeRequest::between("0", ":")).await.unwrap();
-    assert!(get(&member, "/metrics").await.1.contains("\netcd_debugging_mvcc_keys_total 0\n"));
+    assert!(member.get("/metrics").await.1.contains("\netcd_debugging_mvcc_keys_total 0\n"));
     let (total, used) = sizes(302).await;
     assert!(10 * used < total, "{used} of {total}");
 }

@@ -6,7 +6,10 @@ use detcd_api::Client;
 use detcd_config::Config;
 use detcd_runtime::tokio::{DirectoryDisk, TokioRuntime};
 use detcd_server::ApiRouter;
+use http::StatusCode;
 use tempfile::TempDir;
+
+use crate::http_json::{self, Answer};
 
 /// Clients in these tests pass their requests directly to the member, without a network connection.
 pub(crate) type Channel = ApiRouter<TokioRuntime>;
@@ -25,6 +28,15 @@ impl Member {
 
     pub(crate) fn client(&self) -> Client<Channel> {
         Client::new(self.answers(), "http://member".parse().unwrap())
+    }
+
+    pub(crate) async fn get(&self, uri: &str) -> (StatusCode, String) {
+        let answer = http_json::get(&self.answers(), uri).await;
+        (answer.status, answer.text().await)
+    }
+
+    pub(crate) async fn post(&self, path: &str, body: impl ToString) -> Answer {
+        http_json::post(&self.answers(), path, None, body.to_string()).await
     }
 }
 

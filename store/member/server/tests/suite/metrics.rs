@@ -2,24 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use detcd_api::etcdserverpb::{
-    AlarmRequest, AlarmType, DeleteRangeRequest, HashKvRequest, LeaseGrantRequest,
-    MemberPromoteRequest, PutRequest, RangeRequest,
-};
+use detcd_api::etcdserverpb::*;
 
-use crate::http_json;
 use crate::member::{self, Member};
 
 /// Prefixes of the metrics about peers, which a single-member cluster does not export.
 const OF_OTHERS: [&str; 3] =
     ["etcd_network_active_peers", "etcd_network_peer_", "etcd_network_snapshot_"];
 
-async fn get(member: &Member, path: &str) -> String {
-    http_json::get(&member.answers(), path).await.text().await
-}
-
 async fn page(member: &Member) -> String {
-    get(member, "/metrics").await
+    member.get("/metrics").await.1
 }
 
 /// The value of the series with exactly this name and these labels.
@@ -86,7 +78,7 @@ async fn metrics_have_etcds_names_types_labels_and_buckets() {
     let alarm = AlarmRequest { action: 1, member_id: 5, alarm: AlarmType::Nospace.into() };
     client.maintenance().alarm(alarm).await.unwrap();
     for path in ["/readyz", "/metrics"] {
-        get(&member, path).await;
+        member.get(path).await;
     }
     let found = families(&page(&member).await);
     let recorded: BTreeMap<&str, &str> = include_str!("metrics.txt")
@@ -144,10 +136,8 @@ async fn metrics_count_what_clients_do() {
     assert_eq!(value(&after, applied), 1.0);
     for kind in ["Put", "Range", "DeleteRange", "LeaseGrant"] {
         let labels = format!(r#"{{success="true",type="{kind}"}}"#);
-        assert_eq!(
-            value(&after, &format!("etcd_server_request_duration_seconds_count{labels}")),
-            1.0
-        );
+        let series = format!("etcd_server_request_duration_seconds_count{labels}");
+        assert_eq!(value(&after, &series), 1.0);
     }
     assert_eq!(value(&after, "etcd_server_proposals_pending"), 0.0);
 }

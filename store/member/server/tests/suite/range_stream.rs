@@ -1,13 +1,21 @@
 //! Tests `RangeStream`, which returns a range in chunks (R2, G19).
 
-use detcd_api::Client;
 use detcd_api::etcdserverpb::{CompactionRequest, PutRequest, RangeRequest, RangeResponse};
-use tonic::{Code, Status};
+use detcd_api::{Client, Error};
+use tonic::Status;
 
 use crate::member::{self, Channel};
 
 async fn put(client: &Client<Channel>, key: &str, bytes: usize) {
     client.kv().put(PutRequest::new(key.to_owned(), vec![b'v'; bytes])).await.unwrap();
+}
+
+async fn with_keys(count: usize, bytes: usize) -> (member::Member, Client<Channel>) {
+    let (member, client) = member::with_client().await;
+    for number in 0..count {
+        put(&client, &format!("k{number:02}"), bytes).await;
+    }
+    (member, client)
 }
 
 async fn stream(
@@ -36,10 +44,7 @@ fn joined(chunks: Vec<RangeResponse>) -> RangeResponse {
 
 #[tokio::test]
 async fn the_joined_chunks_equal_the_range_response() {
-    let (_member, client) = member::with_client().await;
-    for number in 0..45 {
-        put(&client, &format!("k{number:02}"), 3).await;
-    }
+    let (_member, client) = with_keys(45, 3).await;
     put(&client, "k03", 3).await;
     for request in [
         RangeRequest::all(),
@@ -69,10 +74,7 @@ async fn the_joined_chunks_equal_the_range_response() {
 
 #[tokio::test]
 async fn chunk_sizes_adapt_to_max_request_bytes() {
-    let (_member, client) = member::with_client().await;
-    for number in 0..40 {
-        put(&client, &format!("k{number:02}"), 600_000).await;
-    }
+    let (_member, client) = with_keys(40, 600_000).await;
     let chunks = stream(&client, RangeRequest::all()).await.unwrap();
     let sizes: Vec<usize> = chunks.iter().map(|chunk| chunk.kvs.len()).collect();
     // The first chunk has 10 keys and 6 MB. The member halves the number of keys until a chunk has at most twice the
@@ -82,10 +84,7 @@ async fn chunk_sizes_adapt_to_max_request_bytes() {
 
 #[tokio::test]
 async fn concurrent_writes_do_not_appear_in_the_stream() {
-    let (_member, client) = member::with_client().await;
-    for number in 0..30 {
-        put(&client, &format!("k{number:02}"), 1).await;
-    }
+    let (_member, client) = with_keys(30, 1).await;
     let mut chunks = client.kv().range_stream(RangeRequest::all()).await.unwrap().into_inner();
     let mut kvs = chunks.message().await.unwrap().unwrap().range_response.unwrap().kvs;
     put(&client, "k29", 2).await;
@@ -106,40 +105,18 @@ async fn invalid_range_streams_fail_with_etcds_errors() {
     put(&client, "k", 1).await;
     put(&client, "k", 1).await;
     client.kv().compact(CompactionRequest { revision: 3, physical: true }).await.unwrap();
-    for (request, code, text) in [
-        (RangeRequest::default(), Code::InvalidArgument, "etcdserver: key is not provided"),
-        (
-            RangeRequest { sort_order: 9, ..RangeRequest::all() },
-            Code::InvalidArgument,
-            "etcdserver: invalid sort option",
-        ),
-        (
-            RangeRequest { sort_order: 2, min_mod_revision: 1, ..RangeRequest::all() },
-            Code::Unimplemented,
-            "RangeStream does not support custom sort orders",
-        ),
-        (
-            RangeRequest { sort_order: 1, sort_target: 3, ..RangeRequest::all() },
-            Code::Unimplemented,
-            "RangeStream does not support custom sort orders",
-        ),
-        (
-            RangeRequest { max_create_revision: -1, ..RangeRequest::all() },
-            Code::Unimplemented,
-            "RangeStream does not support revision filters",
-        ),
-        (
-            RangeRequest { revision: 2, ..RangeRequest::all() },
-            Code::OutOfRange,
-            "etcdserver: mvcc: required revision has been compacted",
-        ),
-        (
-            RangeRequest { revision: 4, ..RangeRequest::all() },
-            Code::OutOfRange,
-            "etcdserver: mvcc: required revision is a future revision",
-        ),
+    let sorted = || Status::unimplemented("RangeStream does not support custom sort orders");
+    let filtered = Status::unimplemented("RangeStream does not support revision filters");
+    for (request, due) in [
+        (RangeRequest::default(), Error::EmptyKey.into()),
+        (RangeRequest { sort_order: 9, ..RangeRequest::all() }, Error::InvalidSortOption.into()),
+        (RangeRequest { sort_order: 2, min_mod_revision: 1, ..RangeRequest::all() }, sorted()),
+        (RangeRequest { sort_order: 1, sort_target: 3, ..RangeRequest::all() }, sorted()),
+        (RangeRequest { max_create_revision: -1, ..RangeRequest::all() }, filtered),
+        (RangeRequest { revision: 2, ..RangeRequest::all() }, Error::Compacted.into()),
+        (RangeRequest { revision: 4, ..RangeRequest::all() }, Error::FutureRev.into()),
     ] {
         let refused = stream(&client, request).await.unwrap_err();
-        assert_eq!((refused.code(), refused.message()), (code, text));
+        assert_eq!((refused.code(), refused.message()), (due.code(), due.message()));
     }
 }

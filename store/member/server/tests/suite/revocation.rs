@@ -44,11 +44,8 @@ async fn log_in(member: &Member, name: &str) -> String {
 async fn watch(member: &Member, token: Option<&str>) -> Answer {
     let request = json!({ "create_request": { "key": FIRST, "range_end": END } });
     let mut watch = send(member, token, "watch", &request).await;
-    let created = watch.line().await.unwrap();
-    assert_eq!(
-        (&created["result"]["created"], &created["result"]["canceled"]),
-        (&json!(true), &Value::Null)
-    );
+    let created = &watch.line().await.unwrap()["result"];
+    assert_eq!((&created["created"], &created["canceled"]), (&json!(true), &Value::Null));
     watch
 }
 

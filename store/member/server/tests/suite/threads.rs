@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
-use detcd_api::etcdserverpb::request_op::Request;
 use detcd_api::etcdserverpb::*;
 use detcd_api::mvccpb::KeyValue;
 use detcd_api::{Client, Error};
@@ -52,12 +51,9 @@ fn assert_whole(kvs: &[KeyValue], revision: i64) {
 impl Test {
     async fn write(&self, writer: i64) {
         for count in 1..=WRITES {
-            let put = |half| {
-                Request::RequestPut(PutRequest::new(format!("{writer}/{half}"), count.to_string()))
-            };
-            let success = ["a", "b"].map(|half| RequestOp { request: Some(put(half)) }).into();
-            let done =
-                self.client.kv().txn(TxnRequest { success, ..Default::default() }).await.unwrap();
+            let put = |half| PutRequest::new(format!("{writer}/{half}"), count.to_string()).into();
+            let txn = TxnRequest { success: vec![put("a"), put("b")], ..Default::default() };
+            let done = self.client.kv().txn(txn).await.unwrap();
             self.acknowledged.fetch_max(done.get_ref().header.unwrap().revision, Ordering::SeqCst);
         }
     }
@@ -67,17 +63,10 @@ impl Test {
             let acknowledged = self.acknowledged.load(Ordering::SeqCst);
             let read = self.client.kv().range(RangeRequest::all()).await.unwrap().into_inner();
             let revision = read.header.unwrap().revision;
-            assert!(
-                revision >= acknowledged,
-                "a read shows {revision} after the write of {acknowledged}"
-            );
+            assert!(revision >= acknowledged, "{revision} is read after {acknowledged}");
             assert_whole(&read.kvs, revision);
-            match self
-                .client
-                .kv()
-                .range(RangeRequest { revision: acknowledged, ..RangeRequest::all() })
-                .await
-            {
+            let old = RangeRequest { revision: acknowledged, ..RangeRequest::all() };
+            match self.client.kv().range(old).await {
                 Ok(old) => assert_whole(&old.get_ref().kvs, acknowledged),
                 Err(status) => assert_eq!(Error::from_status(&status), Some(Error::Compacted)),
             }
@@ -109,10 +98,8 @@ impl Test {
         while !self.is_over.load(Ordering::SeqCst) {
             let done = match rng.below(4) {
                 0 => {
-                    let request = CompactionRequest {
-                        revision: self.watched.load(Ordering::SeqCst),
-                        physical: true,
-                    };
+                    let revision = self.watched.load(Ordering::SeqCst);
+                    let request = CompactionRequest { revision, physical: true };
                     self.client.kv().compact(request).await.map(drop)
                 }
                 1 => maintenance.defragment(DefragmentRequest {}).await.map(drop),
