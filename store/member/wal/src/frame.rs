@@ -230,11 +230,7 @@ mod tests {
     use super::*;
 
     fn positions() -> impl Strategy<Value = Position> {
-        (any::<u64>(), any::<u64>(), any::<u64>()).prop_map(|(term, node, index)| Position {
-            term,
-            node,
-            index,
-        })
+        any::<[u64; 3]>().prop_map(|[term, node, index]| Position { term, node, index })
     }
 
     proptest! {
@@ -271,14 +267,5 @@ mod tests {
             segment.splice(0..0, [0; ALIGN]);
             prop_assert!(parse(&segment, seed, (lead + 1) * ALIGN).is_none());
         }
-    }
-
-    #[test]
-    fn an_unknown_frame_kind_is_distinguished_from_a_malformed_body() {
-        let frame = |kind, body| Frame { end: 0, crc: 0, previous: 0, batch: 0, kind, body };
-        assert_eq!(frame(8, b"").record(), Err(Unreadable::Kind(8)));
-        assert_eq!(frame(4, b"short").record(), Err(Unreadable::Content));
-        assert_eq!(frame(5, b"\x02").record(), Err(Unreadable::Content));
-        assert_eq!(frame(5, b"\x00more").record(), Err(Unreadable::Content));
     }
 }

@@ -12,7 +12,7 @@ use futures_util::FutureExt;
 use tokio::runtime::Builder;
 
 use super::install::{install, snapshot_of};
-use super::model::{Model, Step, history_with_compaction, large_history, stage, steps_to};
+use super::model::*;
 use super::world::{Member, member_with, open};
 
 /// Removes all rows except the newest 5 percent, and makes the removal durable.
@@ -99,8 +99,7 @@ async fn defragmenting_an_empty_database_succeeds() {
 #[tokio::test]
 async fn defragmentation_keeps_concurrent_writes_and_removals() {
     for seed in 0..6 {
-        let mut history = large_history(&mut Rng(seed), 500);
-        super::model::compact(&mut history, &mut Rng(seed), 300);
+        let history = compacted_history(seed, 500, 300);
         let begun = history.len() - 150;
         let disk = TestDisk::new();
         let member = fragmented(&disk, &history[..begun]).await;
@@ -117,8 +116,7 @@ async fn defragmentation_keeps_concurrent_writes_and_removals() {
             assert_eq!(member.storage.read(*revision).unwrap().as_ref(), Some(row));
         }
         member.storage.stop().await;
-        let member = open(&disk).await.unwrap();
-        member.assert_recovered(last).await;
+        open(&disk).await.unwrap().assert_recovered(last).await;
     }
 }
 
@@ -153,8 +151,7 @@ async fn the_last_reader_of_a_replaced_database_closes_it_without_disk_calls() {
 
 #[tokio::test]
 async fn a_snapshot_installed_during_defragmentation_is_kept() {
-    let mut history = large_history(&mut Rng(53), 400);
-    super::model::compact(&mut history, &mut Rng(53), 250);
+    let history = compacted_history(53, 400, 250);
     let source = member_with(&TestDisk::new(), &history).await;
     for waits in 0..12 {
         let disk = TestDisk::new();
@@ -168,12 +165,9 @@ async fn a_snapshot_installed_during_defragmentation_is_kept() {
             writer.finish().await
         };
         let defragment = async {
+            let (from, end) = (Revision::default(), Revision { main: 9, sub: 0 });
             for _ in 0..waits {
-                member
-                    .storage
-                    .scan(Revision::default(), Revision { main: 9, sub: 0 }, 1, 1)
-                    .await
-                    .unwrap();
+                member.storage.scan(from, end, 1, 1).await.unwrap();
             }
             member.storage.defragment().await
         };
@@ -207,9 +201,7 @@ fn power_loss_during_defragmentation_leaves_a_consistent_state() {
     let live = async |disk: &TestDisk, lose_power_at: Option<u64>| {
         let member = fragmented(disk, &history[..begun]).await;
         let before = disk.operations();
-        if let Some(operation) = lose_power_at {
-            disk.lose_power_at(before + operation);
-        }
+        lose_power_at.inspect(|operation| disk.lose_power_at(before + *operation));
         let (result, _) =
             write_beside(member.storage.defragment(), &member.storage, &history[begun..]).await;
         let acknowledged = member.storage.durable().unwrap();
@@ -228,10 +220,7 @@ fn power_loss_during_defragmentation_leaves_a_consistent_state() {
         run(async {
             let member = open(&disk).await.unwrap();
             let last_applied = member.recovered.mark.clone().unwrap();
-            assert!(
-                last_applied.position >= acknowledged.position,
-                "{last_applied:?} is before what was durable"
-            );
+            assert!(last_applied.position >= acknowledged.position, "{acknowledged:?} is lost");
             let steps = steps_to(&history, Some(&last_applied), &Model::of(&member.storage).await);
             member.assert_tidy(&disk);
             // The storage continues to work, and another defragmentation succeeds.
@@ -245,8 +234,7 @@ fn power_loss_during_defragmentation_leaves_a_consistent_state() {
 
 #[test]
 fn defragmentation_on_a_full_disk_keeps_the_old_file_and_can_be_retried() {
-    let mut history = large_history(&mut Rng(55), 300);
-    super::model::compact(&mut history, &mut Rng(55), 250);
+    let history = compacted_history(55, 300, 250);
     let mut refused = 0;
     for room in (0..200_000).step_by(10_000) {
         let disk = TestDisk::new();
@@ -306,8 +294,7 @@ fn a_cancelled_defragmentation_keeps_the_data_and_can_be_repeated() {
     // A cancelled step keeps its files until it has finished. On a single thread, it finishes before the next step.
     let runtime = Builder::new_current_thread().enable_time().max_blocking_threads(1).build();
     runtime.unwrap().block_on(async {
-        let mut history = large_history(&mut Rng(57), 300);
-        super::model::compact(&mut history, &mut Rng(57), 250);
+        let history = compacted_history(57, 300, 250);
         let disk = TestDisk::new();
         let member = fragmented(&disk, &history).await;
         for polls in 0..8 {

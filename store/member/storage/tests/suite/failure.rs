@@ -40,9 +40,7 @@ async fn a_failed_sync_is_fatal_and_not_retried() {
     member.storage.stop().await;
     assert_eq!(disk.syncs(), syncs);
     assert_eq!(member.storage.durable().as_ref(), Some(&history[9].last_applied));
-    let disk = disk.lose_power(&mut Rng(20));
-    let member = open(&disk).await.unwrap();
-    member.assert_recovered(&history[9]).await;
+    open(&disk.lose_power(&mut Rng(20))).await.unwrap().assert_recovered(&history[9]).await;
 }
 
 #[tokio::test]
@@ -68,18 +66,14 @@ async fn an_empty_state_has_nothing_to_flush() {
 async fn open_as(disk: &TestDisk, identity: Identity) -> Error {
     let (_log, log_durable) = <TokioRuntime as AsyncRuntime>::Watch::channel(None);
     let disk = Arc::new(disk.clone());
-    match Storage::<TokioRuntime>::open(disk, identity, OPTIONS, log_durable).await {
-        Ok(_) => panic!("opened"),
-        Err(error) => error,
-    }
+    Storage::<TokioRuntime>::open(disk, identity, OPTIONS, log_durable).await.err().unwrap()
 }
 
 #[tokio::test]
 async fn the_state_of_another_member_or_cluster_is_refused_and_left_alone() {
     let history = history(&mut Rng(22), 5);
     let disk = TestDisk::new();
-    let member = member_with(&disk, &history).await;
-    member.storage.stop().await;
+    member_with(&disk, &history).await.storage.stop().await;
     let error = open_as(&disk, Identity { member_id: 9, ..IDENTITY }).await;
     assert_eq!(error.to_string(), "state.redb: belongs to member 11, this is member 9");
     let error = open_as(&disk, Identity { cluster_id: 9, ..IDENTITY }).await;
@@ -115,10 +109,7 @@ async fn opening_removes_only_temporary_database_files() {
 fn a_flipped_bit_is_noticed_or_harmless() {
     let history = history(&mut Rng(23), 40);
     let disk = TestDisk::new();
-    run(async {
-        let member = member_with(&disk, &history).await;
-        member.storage.stop().await;
-    });
+    run(async { member_with(&disk, &history).await.storage.stop().await });
     let files = files_of(&disk);
     let mut noticed = 0;
     let mut rng = Rng(23);
@@ -128,16 +119,10 @@ fn a_flipped_bit_is_noticed_or_harmless() {
         let at = rng.below(bytes.len() as u64) as usize;
         bytes[at] ^= 1 << rng.below(8);
         let disk = disk_with(&damaged);
-        run(async {
-            let Ok(member) = open(&disk).await else {
-                noticed += 1;
-                return;
-            };
-            match member.storage.replay(Model::default()).await {
-                Ok(model) => assert_eq!(model, history[39].after),
-                Err(_) => noticed += 1,
-            }
-        });
+        match run(async { open(&disk).await?.storage.replay(Model::default()).await }) {
+            Ok(model) => assert_eq!(model, history[39].after),
+            Err(_) => noticed += 1,
+        }
     }
     assert!(noticed > 100, "{noticed}");
 }

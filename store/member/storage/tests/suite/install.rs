@@ -256,9 +256,7 @@ fn power_loss_during_an_installation_leaves_the_old_or_the_new_state() {
     let live = async |disk: &TestDisk, lose_power_at: Option<u64>| {
         let member = member_with(disk, &history[..15]).await;
         let before = disk.operations();
-        if let Some(operation) = lose_power_at {
-            disk.lose_power_at(before + operation);
-        }
+        lose_power_at.inspect(|operation| disk.lose_power_at(before + *operation));
         let installed = install(&member.storage, chunks.clone()).await;
         let operations = disk.operations() - before;
         if installed.is_ok() {

@@ -19,18 +19,10 @@ impl Model {
     fn apply(&mut self, changes: &[Change]) {
         for change in changes.iter().cloned() {
             match change {
-                Change::Put { revision, row } => {
-                    assert_eq!(self.rows.insert(revision, row), None);
-                }
-                Change::Remove { revision } => {
-                    self.rows.remove(&revision);
-                }
-                Change::SetMeta { key, value } => {
-                    self.meta.insert(key, value);
-                }
-                Change::RemoveMeta { key } => {
-                    self.meta.remove(&key);
-                }
+                Change::Put { revision, row } => assert_eq!(self.rows.insert(revision, row), None),
+                Change::Remove { revision } => _ = self.rows.remove(&revision),
+                Change::SetMeta { key, value } => _ = self.meta.insert(key, value),
+                Change::RemoveMeta { key } => _ = self.meta.remove(&key),
             }
         }
     }
@@ -138,12 +130,9 @@ pub(crate) fn history_with_compaction(rng: &mut Rng, steps: usize) -> Vec<Step> 
             later.after.rows.remove(&revision);
         }
         let changes = vec![Change::Remove { revision }];
-        let mut after = history[number].after.clone();
+        let Step { last_applied, mut after, .. } = history[number].clone();
         after.apply(&changes);
-        history.insert(
-            number + 1,
-            Step { last_applied: history[number].last_applied.clone(), changes, after },
-        );
+        history.insert(number + 1, Step { last_applied, changes, after });
     }
     history
 }
@@ -171,9 +160,10 @@ pub(crate) fn large_history(rng: &mut Rng, steps: usize) -> Vec<Step> {
     history
 }
 
-/// Makes every step after the first `from` steps also remove an earlier row.
-pub(crate) fn compact(history: &mut [Step], rng: &mut Rng, from: usize) {
-    let mut removed = Vec::new();
+/// Like [`large_history`], but every step after the first `from` steps also removes an earlier row.
+pub(crate) fn compacted_history(seed: u64, steps: usize, from: usize) -> Vec<Step> {
+    let mut history = large_history(&mut Rng(seed), steps);
+    let (mut rng, mut removed) = (Rng(seed), Vec::new());
     for (number, step) in history.iter_mut().enumerate() {
         removed.iter().for_each(|revision| drop(step.after.rows.remove(revision)));
         if number >= from {
@@ -184,6 +174,7 @@ pub(crate) fn compact(history: &mut [Step], rng: &mut Rng, from: usize) {
             removed.push(revision);
         }
     }
+    history
 }
 
 pub(crate) fn stage(storage: &Storage<TokioRuntime>, steps: &[Step]) {

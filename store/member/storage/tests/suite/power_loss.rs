@@ -11,8 +11,8 @@ use super::world::{OPTIONS, open, open_beside, spawn_flush};
 /// How far a storage got before it stopped or failed.
 #[derive(Debug, Default)]
 struct Reached {
-    /// The highest applied log position that a flush has reported as durable.
-    acknowledged: Option<LastApplied>,
+    /// The highest log index that a flush has reported as durable.
+    acknowledged: Option<u64>,
     /// The highest log index that the log reported as durable, or was about to report.
     log_index: u64,
 }
@@ -32,13 +32,9 @@ async fn live(disk: &TestDisk, steps: &[Step], rng: &mut Rng) -> Reached {
         let flush = spawn_flush(&member.storage);
         tokio::task::yield_now().await;
         member.log.reach(reached.log_index);
-        match flush.await.unwrap() {
-            Ok(last_applied) => {
-                assert_eq!(last_applied.position.index, reached.log_index);
-                reached.acknowledged = Some(last_applied);
-            }
-            Err(_) => return reached,
-        }
+        let Ok(last_applied) = flush.await.unwrap() else { return reached };
+        assert_eq!(last_applied.position.index, reached.log_index);
+        reached.acknowledged = Some(reached.log_index);
     }
     member.storage.stop().await;
     reached
@@ -52,9 +48,7 @@ async fn check(disk: &TestDisk, history: &[Step], reached: &Reached) {
     let steps = steps_to(history, last_applied.as_ref(), &Model::of(&member.storage).await);
     let index = last_applied.as_ref().map(|last_applied| last_applied.position.index);
     assert!(index <= Some(reached.log_index), "{index:?} is beyond {}", reached.log_index);
-    let acknowledged =
-        reached.acknowledged.as_ref().map(|last_applied| last_applied.position.index);
-    assert!(index >= acknowledged, "{index:?} is before {acknowledged:?}");
+    assert!(index >= reached.acknowledged, "{index:?} is before {:?}", reached.acknowledged);
     member.assert_tidy(disk);
     // The storage can continue with the remaining steps.
     stage(&member.storage, &history[steps..]);
@@ -81,7 +75,7 @@ fn power_loss_at_any_operation_leaves_a_consistent_state() {
         let reached = run(live(&disk, &history, &mut rng));
         let disk = disk.lose_power(&mut Rng(operation));
         run(check(&disk, &history, &reached));
-        seen.insert(reached.acknowledged.map(|last_applied| last_applied.position.index));
+        seen.insert(reached.acknowledged);
     }
     assert!(seen.len() > 5, "power was lost at {} different states only", seen.len());
 }
@@ -102,10 +96,8 @@ async fn a_commit_never_covers_more_than_the_log() {
     assert!(!flush.is_finished());
     assert_eq!(Model::of(&member.storage).await, history[6].after);
     // After a restart, the state also contains no changes beyond the durable end of the log.
-    let disk = disk.lose_power(&mut Rng(2));
-    let member = open(&disk).await.unwrap();
-    assert_eq!(member.recovered.mark.as_ref(), Some(middle));
-    assert_eq!(Model::of(&member.storage).await, history[6].after);
+    let member = open(&disk.lose_power(&mut Rng(2))).await.unwrap();
+    member.assert_recovered(&history[6]).await;
     flush.abort();
 }
 

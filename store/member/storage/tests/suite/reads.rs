@@ -167,8 +167,7 @@ async fn rows_in_memory_are_read_without_the_disk() {
 async fn a_row_read_once_is_cached() {
     let history = history(&mut Rng(13), 10);
     let disk = TestDisk::new();
-    let member = member_with(&disk, &history).await;
-    member.storage.stop().await;
+    member_with(&disk, &history).await.storage.stop().await;
     let member = open(&disk).await.unwrap();
     let (revision, row) = history[9].after.rows.first_key_value().unwrap();
     assert_eq!(member.storage.cached(*revision), None);

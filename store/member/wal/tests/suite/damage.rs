@@ -9,8 +9,8 @@ use detcd_wal::{Damage, Error, Identity, Log, Options, Refusal, TORN_TAIL};
 
 use super::model::Model;
 use super::world::{
-    CHECKPOINT, Frame, HEADER_BYTES, IDENTITY, append, at, disk_of, entry, files, forge,
-    forge_behind, frames, open, text,
+    CHECKPOINT, HEADER_BYTES, IDENTITY, append, at, disk_of, entry, files, forge, forge_behind,
+    frames, open, text,
 };
 
 type Files = Vec<(String, Vec<u8>)>;
@@ -114,7 +114,6 @@ async fn every_flipped_bit_is_refused_or_leaves_the_member_in_doubt() {
     let (files, states) = sample().await;
     for which in 0..files.len() {
         let (name, bytes) = &files[which];
-        let all = frames(bytes);
         for byte in 0..bytes.len() {
             for bit in 0..8 {
                 let mut flipped = files.clone();
@@ -123,20 +122,15 @@ async fn every_flipped_bit_is_refused_or_leaves_the_member_in_doubt() {
                 if outcome.as_ref().is_ok_and(|it| Some(it) != states.last()) {
                     assert!(leaves_doubt(&flipped).await, "{name} flipped at {byte}");
                 }
-                judge(outcome, &files, &states, (which, byte), &all, name);
+                judge(outcome, &files, &states, (which, byte));
             }
         }
     }
 }
 
-fn judge(
-    outcome: Result<Model, Error>,
-    files: &Files,
-    states: &[Model],
-    (which, byte): (usize, usize),
-    all: &[Frame],
-    name: &str,
-) {
+fn judge(outcome: Result<Model, Error>, files: &Files, states: &[Model], at: (usize, usize)) {
+    let (which, byte) = at;
+    let (name, all) = (&files[which].0, frames(&files[which].1));
     let complete = states.last().unwrap();
     let last_batch = all.last().unwrap().batch;
     if byte < HEADER_BYTES {
@@ -189,17 +183,12 @@ async fn a_lost_write_before_the_tail_is_reported_as_corruption() {
 #[tokio::test]
 async fn a_missing_segment_is_named() {
     let (files, _) = sample().await;
-    let without = |which: usize| {
-        let mut files = files.clone();
-        files.remove(which);
-        files
-    };
-    let missing = |outcome| match outcome {
-        Err(Error::Missing { sequence }) => sequence,
-        other => panic!("{other:?}"),
-    };
-    assert_eq!(missing(recovered(&without(0)).await), 1);
-    assert_eq!(missing(recovered(&without(1)).await), 2);
+    for missing in [1, 2] {
+        let mut others = files.clone();
+        others.remove(missing as usize - 1);
+        let outcome = recovered(&others).await;
+        assert!(matches!(outcome, Err(Error::Missing { sequence }) if sequence == missing));
+    }
 }
 
 #[tokio::test]
@@ -325,6 +314,7 @@ async fn a_frame_that_contradicts_the_log_is_refused_without_changing_files() {
         (commit, vec![0; 23], Damage::Content),
         (commit, vec![0; 25], Damage::Content),
         (truncate, vec![2], Damage::Content),
+        (truncate, vec![0; 5], Damage::Content),
     ] {
         let mut forged = sample.clone();
         forge(&mut forged[2].1, kind, &body);

@@ -82,19 +82,15 @@ impl Promise {
             asked.await.unwrap();
         }
         log.stop().await;
-        self.acknowledged = answers.last_ok().unwrap_or(0) as usize;
+        self.acknowledged = answers.so_far().into_iter().flatten().max().unwrap_or(0) as usize;
     }
 
     fn check(&self, found: &Model, case: &str) {
         let allowed = &self.states[self.acknowledged..];
-        let state = allowed.iter().find(|state| state.uncommitted() == found.uncommitted());
-        assert!(
-            state.is_some(),
-            "{case}: found {found:#?}, acknowledged was {:#?}",
-            self.states[self.acknowledged]
-        );
-        let marks = self.states.iter().map(|state| state.committed);
-        assert!(marks.into_iter().any(|mark| mark == found.committed), "{case}: unknown commit");
+        let is_allowed = allowed.iter().any(|state| state.uncommitted() == found.uncommitted());
+        assert!(is_allowed, "{case}: found {found:#?}, acknowledged was {:#?}", allowed[0]);
+        let is_known = self.states.iter().any(|state| state.committed == found.committed);
+        assert!(is_known, "{case}: unknown commit");
         let next = found.last().map_or(0, |last| last.index + 1);
         assert!(
             found.committed.is_none_or(|mark| mark.index < next),
@@ -169,26 +165,22 @@ async fn live_and_restart(seed: u64, operation: u64) -> bool {
     refused
 }
 
-#[test]
-fn data_recovered_after_a_disk_error_survives_a_later_power_loss() {
-    for seed in 0..4 {
-        let mut operation = 0;
-        while run(live_and_restart(seed, operation)) {
-            operation += 1;
-        }
-        assert!(operation > 50, "seed {seed} did only {operation} operations");
+/// `live` gets a seed and the operation that fails, and returns whether the log has reached that operation.
+fn fail_each_operation(seeds: u64, live: impl AsyncFn(u64, u64) -> bool) {
+    for seed in 0..seeds {
+        let operations = (0..).take_while(|it| run(live(seed, *it))).count();
+        assert!(operations > 50, "seed {seed} did only {operations} operations");
     }
 }
 
 #[test]
+fn data_recovered_after_a_disk_error_survives_a_later_power_loss() {
+    fail_each_operation(4, live_and_restart);
+}
+
+#[test]
 fn whatever_was_acknowledged_survives_power_loss_at_every_operation() {
-    for seed in 0..4 {
-        let mut operation = 0;
-        while run(live_and_die(seed, operation)) {
-            operation += 1;
-        }
-        assert!(operation > 50, "seed {seed} did only {operation} operations");
-    }
+    fail_each_operation(4, live_and_die);
 }
 
 #[test]
@@ -238,8 +230,5 @@ async fn live_with_one_error(seed: u64, operation: u64) -> bool {
 
 #[test]
 fn an_error_in_any_operation_ends_the_log_and_loses_nothing_acknowledged() {
-    for seed in 0..2 {
-        let operations = (0..).take_while(|it| run(live_with_one_error(seed, *it))).count();
-        assert!(operations > 50, "seed {seed} did only {operations} operations");
-    }
+    fail_each_operation(2, live_with_one_error);
 }

@@ -57,11 +57,6 @@ impl Results {
     pub(crate) fn so_far(&self) -> Vec<Result<u64, String>> {
         self.0.lock().unwrap().clone()
     }
-
-    /// The highest tag with a successful result.
-    pub(crate) fn last_ok(&self) -> Option<u64> {
-        self.so_far().into_iter().filter_map(Result::ok).max()
-    }
 }
 
 /// Appends entries and waits until they are durable.
@@ -85,10 +80,8 @@ pub(crate) async fn read_all(log: &TestLog) -> Vec<Entry> {
 }
 
 pub(crate) fn segments(disk: &TestDisk) -> Vec<String> {
-    disk.names()
-        .into_iter()
-        .filter(|name| name.starts_with("wal-") && name != detcd_wal::TORN_TAIL)
-        .collect()
+    let is_segment = |name: &String| name.starts_with("wal-") && name != detcd_wal::TORN_TAIL;
+    disk.names().into_iter().filter(is_segment).collect()
 }
 
 #[derive(Debug, Clone, Copy)]

@@ -17,30 +17,17 @@ use detcd_testing::rng::Rng;
 use detcd_testing::task::run;
 use futures_util::future::BoxFuture;
 
-const LOG: &str = "0000000000000000-0000000000000000.wal";
+const DATABASE: &[u8] = include_bytes!("etcd-3.7/db");
+const LOG: &[u8] = include_bytes!("etcd-3.7/0000000000000000-0000000000000000.wal");
 
-/// The files of an etcd member, and the state that etcd itself recovered from them.
-struct Files {
-    database: &'static [u8],
-    log: &'static [u8],
-    cluster_id: u64,
-    member_id: u64,
-    learner: u64,
-    revision: i64,
-    hash: u32,
-    leases: [i64; 3],
-}
-
-const ETCD_3_7: Files = Files {
-    database: include_bytes!("etcd-3.7/db"),
-    log: include_bytes!("etcd-3.7/0000000000000000-0000000000000000.wal"),
-    cluster_id: 12_496_529_015_639_408_204,
-    member_id: 7_221_944_270_884_662_320,
-    learner: 7_055_264_902_888_070_604,
-    revision: 60,
-    hash: 3_175_520_624,
-    leases: [7_795_909_771_376_564_743, 7_795_909_771_376_564_751, 7_795_909_771_376_564_896],
-};
+// The state that etcd itself recovered from these files.
+const CLUSTER_ID: u64 = 12_496_529_015_639_408_204;
+const MEMBER_ID: u64 = 7_221_944_270_884_662_320;
+const LEARNER_ID: u64 = 7_055_264_902_888_070_604;
+const REVISION: i64 = 60;
+const HASH: u32 = 3_175_520_624;
+const LEASES: [i64; 3] =
+    [7_795_909_771_376_564_743, 7_795_909_771_376_564_751, 7_795_909_771_376_564_896];
 
 fn folders(database: &[u8], log: &[u8]) -> Folders {
     let (snap, wal) = (TestDisk::new(), TestDisk::new());
@@ -48,7 +35,7 @@ fn folders(database: &[u8], log: &[u8]) -> Folders {
         snap.put("db", database);
     }
     if !log.is_empty() {
-        wal.put(LOG, log);
+        wal.put("0000000000000000-0000000000000000.wal", log);
     }
     Folders { snap: Arc::new(snap), wal: Arc::new(wal) }
 }
@@ -75,8 +62,8 @@ fn finish(disk: &TestDisk) -> Result<(), impl std::error::Error + use<>> {
     takeover::publish(disk).and_then(|()| takeover::conclude(disk))
 }
 
-/// Starts a member on `disk`, and checks that it has the state of `files`.
-async fn check(disk: &TestDisk, files: &Files) {
+/// Starts a member on `disk`, and checks that it has etcd's state.
+async fn check(disk: &TestDisk) {
     let environment = Environment {
         network: Arc::new(NoOthers),
         disk: Arc::new(disk.clone()),
@@ -86,21 +73,17 @@ async fn check(disk: &TestDisk, files: &Files) {
     let replica = node.replica();
     replica.read_barrier().await.unwrap();
     let header = replica.header();
-    assert_eq!((header.cluster_id, header.member_id), (files.cluster_id, files.member_id));
+    assert_eq!((header.cluster_id, header.member_id), (CLUSTER_ID, MEMBER_ID));
     let answer = replica.maintenance().hash_at(0).await.unwrap();
-    assert_eq!((answer.revision, answer.hash.span.compact_revision), (files.revision, 12));
-    assert_eq!(answer.hash.hash, files.hash);
-    let mut members: Vec<_> = replica
-        .cluster()
-        .members()
-        .into_iter()
-        .map(|member| (member.id, member.is_learner))
-        .collect();
+    assert_eq!((answer.revision, answer.hash.span.compact_revision), (REVISION, 12));
+    assert_eq!(answer.hash.hash, HASH);
+    let members = replica.cluster().members().into_iter();
+    let mut members = Vec::from_iter(members.map(|member| (member.id, member.is_learner)));
     members.sort_by_key(|(_, is_learner)| *is_learner);
-    assert_eq!(members, [(files.member_id, false), (files.learner, true)]);
+    assert_eq!(members, [(MEMBER_ID, false), (LEARNER_ID, true)]);
     replica.state().with_machine(|machine| {
         let leases: Vec<i64> = machine.leases().iter().map(|(id, _)| id).collect();
-        assert_eq!(leases, files.leases);
+        assert_eq!(leases, LEASES);
         assert!(machine.auth().is_enabled());
         let users: Vec<&str> = machine.auth().users().keys().map(String::as_str).collect();
         assert_eq!(users, ["alice", "root"]);
@@ -112,23 +95,23 @@ async fn check(disk: &TestDisk, files: &Files) {
 #[tokio::test]
 async fn the_state_of_a_killed_etcd_is_complete() {
     let disk = TestDisk::new();
-    let taken = stage(&disk, folders(ETCD_3_7.database, ETCD_3_7.log)).await.unwrap();
+    let taken = stage(&disk, folders(DATABASE, LOG)).await.unwrap();
     assert!(taken.entries > 30, "{taken:?}: the log must be ahead of the database");
     finish(&disk).unwrap();
-    check(&disk, &ETCD_3_7).await;
+    check(&disk).await;
 }
 
 #[tokio::test]
 async fn power_loss_leaves_nothing_or_a_complete_state() {
     let whole = TestDisk::new();
-    stage(&whole, folders(ETCD_3_7.database, ETCD_3_7.log)).await.unwrap();
+    stage(&whole, folders(DATABASE, LOG)).await.unwrap();
     finish(&whole).unwrap();
     let (names, operations) = (whole.names(), whole.operations());
     let mut seen = [0, 0, 0];
     for operation in 0..=operations {
         let disk = TestDisk::new();
         disk.lose_power_at(operation);
-        let staged = stage(&disk, folders(ETCD_3_7.database, ETCD_3_7.log)).await.is_ok();
+        let staged = stage(&disk, folders(DATABASE, LOG)).await.is_ok();
         let finished = finish(&disk);
         let disk = disk.lose_power(&mut Rng(operation));
         if takeover::is_staged(&disk).unwrap() {
@@ -140,12 +123,12 @@ async fn power_loss_leaves_nothing_or_a_complete_state() {
         } else {
             seen[2] += 1;
             assert!(finished.is_err());
-            stage(&disk, folders(ETCD_3_7.database, ETCD_3_7.log)).await.unwrap();
+            stage(&disk, folders(DATABASE, LOG)).await.unwrap();
             finish(&disk).unwrap();
         }
         assert_eq!(disk.names(), names, "{operation}");
         if operation % 16 == 0 {
-            check(&disk, &ETCD_3_7).await;
+            check(&disk).await;
         }
     }
     assert!(seen.iter().all(|count| *count > 0), "{seen:?}");
@@ -153,8 +136,7 @@ async fn power_loss_leaves_nothing_or_a_complete_state() {
 
 #[test]
 fn incomplete_files_are_refused_and_leave_nothing() {
-    let Files { database, log, .. } = ETCD_3_7;
-    let mut damaged = log.to_vec();
+    let mut damaged = LOG.to_vec();
     damaged[2000] ^= 1;
     let refused = |database: &[u8], log: &[u8]| {
         let disk = TestDisk::new();
@@ -162,8 +144,8 @@ fn incomplete_files_are_refused_and_leave_nothing() {
         assert_eq!(disk.names(), Vec::<String>::new());
         refused
     };
-    assert!(matches!(refused(&[], log), TakeoverError::NoDatabase));
-    assert!(matches!(refused(database, &[]), TakeoverError::NoLog));
-    assert!(matches!(refused(database, &damaged), TakeoverError::Log(_)));
-    assert!(matches!(refused(&database[..9000], log), TakeoverError::Database(_)));
+    assert!(matches!(refused(&[], LOG), TakeoverError::NoDatabase));
+    assert!(matches!(refused(DATABASE, &[]), TakeoverError::NoLog));
+    assert!(matches!(refused(DATABASE, &damaged), TakeoverError::Log(_)));
+    assert!(matches!(refused(&DATABASE[..9000], LOG), TakeoverError::Database(_)));
 }
