@@ -51,7 +51,7 @@ async fn g46_delete_has_key_and_revision_only_and_put_has_all() {
     let mut client = world.watch(key("a")).await;
     world.put("a", "1");
     world.put("a", "2");
-    world.delete("a");
+    world.apply(&[("a", None)]);
     let events = client.events().await;
     let put = events[1].kv.as_ref().unwrap();
     assert_eq!((put.create_revision, put.mod_revision, put.version), (2, 3, 2));
@@ -68,7 +68,7 @@ async fn g47_unknown_and_both_filters_are_legal() {
     let mut none = world.watch(WatchCreateRequest { filters: both, ..everything() }).await;
     let mut all = world.watch(WatchCreateRequest { filters: vec![9], ..everything() }).await;
     world.put("a", "1");
-    world.delete("a");
+    world.apply(&[("a", None)]);
     assert!(none.rest().await.is_empty());
     assert_eq!(all.events().await.len(), 2);
 }

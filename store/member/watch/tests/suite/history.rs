@@ -128,7 +128,15 @@ impl History for MemoryHistory {
         revisions_max: usize,
         bytes_max: usize,
     ) -> BoxFuture<'static, Result<Batch, HistoryError>> {
-        let all = self.all(from, to);
+        let (mut batch, mut bytes) = (Batch { revisions: Vec::new(), through: to }, 0);
+        for (revision, events) in self.all(from, to) {
+            if batch.revisions.len() == revisions_max || bytes > bytes_max {
+                batch.through = revision - 1;
+                break;
+            }
+            bytes += events.iter().map(|it| it.kv.key.len() + it.kv.value.len()).sum::<usize>();
+            batch.revisions.push((revision, events));
+        }
         let batch = {
             let mut state = self.state.lock().unwrap();
             state.reads += 1;
@@ -136,7 +144,7 @@ impl History for MemoryHistory {
             match (state.stopped, from < compact_revision) {
                 (true, _) => Err(HistoryError::Stopped),
                 (_, true) => Err(HistoryError::Compacted { compact_revision }),
-                _ => Ok(cut(all, from, to, revisions_max, bytes_max)),
+                _ => Ok(batch),
             }
         };
         let gate = Arc::clone(&self.gate);
@@ -156,29 +164,4 @@ impl History for MemoryHistory {
         let rows = Ok(revisions.into_iter().filter_map(row).collect());
         async move { rows }.boxed()
     }
-}
-
-fn cut(
-    all: Vec<(i64, Vec<Event>)>,
-    from: i64,
-    to: i64,
-    revisions_max: usize,
-    bytes_max: usize,
-) -> Batch {
-    let mut batch = Batch { revisions: Vec::new(), through: from };
-    let mut bytes = 0;
-    let more = all.len() > revisions_max;
-    for (revision, events) in all.into_iter().take(revisions_max) {
-        if bytes > bytes_max {
-            return batch;
-        }
-        bytes +=
-            events.iter().map(|event| event.kv.key.len() + event.kv.value.len()).sum::<usize>();
-        batch.through = revision;
-        batch.revisions.push((revision, events));
-    }
-    if !more {
-        batch.through = to;
-    }
-    batch
 }

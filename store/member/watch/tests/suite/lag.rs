@@ -23,23 +23,15 @@ async fn put_many(world: &World, count: usize) {
 async fn g53_client_that_does_not_read_lags_and_misses_nothing() {
     let world = World::with(narrow());
     let mut client = world.watch(key("a")).await;
-    put_many(&world, 500).await;
-    assert_eq!(world.hub.counts(), Counts { streams: 1, synced: 0, unsynced: 1 });
-    assert_eq!(words(&client.events().await), numbers(2..=501));
-    assert_eq!(world.hub.counts(), Counts { streams: 1, synced: 1, unsynced: 0 });
-    put_many(&world, 1).await;
-    assert_eq!(words(&client.events().await), numbers(502..=502));
-}
-
-#[tokio::test]
-async fn g53_queue_of_a_client_that_does_not_read_stays_bounded() {
-    let world = World::with(narrow());
-    let mut client = world.watch(key("a")).await;
     put_many(&world, 100).await;
     let reads = world.history.read_count();
     put_many(&world, 1000).await;
     assert_eq!(world.history.read_count(), reads, "nothing is read for a queue that is full");
-    assert_eq!(client.events().await.len(), 1100);
+    assert_eq!(world.hub.counts(), Counts { streams: 1, synced: 0, unsynced: 1 });
+    assert_eq!(words(&client.events().await), numbers(2..=1101));
+    assert_eq!(world.hub.counts(), Counts { streams: 1, synced: 1, unsynced: 0 });
+    put_many(&world, 1).await;
+    assert_eq!(words(&client.events().await), numbers(1102..=1102));
 }
 
 #[tokio::test]

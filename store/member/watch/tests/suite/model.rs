@@ -22,26 +22,14 @@ enum Step {
     Snapshot(Vec<(usize, bool)>),
     /// Compacts at this percentage of the history.
     Compact(i64),
-    /// Creates a watcher that starts at the current revision plus `start`. `None` means the next revision.
-    Create {
-        client: usize,
-        first: usize,
-        last: usize,
-        start: Option<i64>,
-        filters: Vec<i32>,
-    },
-    Cancel {
-        client: usize,
-        watch_id: i64,
-    },
-    Progress {
-        client: usize,
-    },
-    /// Reads up to `count` responses.
-    Read {
-        client: usize,
-        count: usize,
-    },
+    /// A client creates a watcher that starts at this distance from the current revision, or else at the next one.
+    Create(usize, WatchCreateRequest, Option<i64>),
+    /// A client cancels this watch id.
+    Cancel(usize, i64),
+    /// A client requests progress.
+    Progress(usize),
+    /// A client reads up to this many responses.
+    Read(usize, usize),
     HoldReads,
     ReleaseReads,
     Settle,
@@ -54,28 +42,29 @@ fn step() -> impl Strategy<Value = Step> {
         8 => changes.clone().prop_map(Step::Apply),
         1 => changes.prop_map(Step::Snapshot),
         1 => (0..100_i64).prop_map(Step::Compact),
-        4 => create(),
-        1 => (client.clone(), 0..4_i64).prop_map(|(client, watch_id)| Step::Cancel { client, watch_id }),
-        2 => client.clone().prop_map(|client| Step::Progress { client }),
-        3 => (client, 1..6_usize).prop_map(|(client, count)| Step::Read { client, count }),
+        4 => (client.clone(), request(), prop::option::of(-12..4_i64))
+            .prop_map(|(client, request, start)| Step::Create(client, request, start)),
+        1 => (client.clone(), 0..4_i64).prop_map(|(client, id)| Step::Cancel(client, id)),
+        2 => client.clone().prop_map(Step::Progress),
+        3 => (client, 1..6_usize).prop_map(|(client, count)| Step::Read(client, count)),
         1 => Just(Step::HoldReads),
         2 => Just(Step::ReleaseReads),
         3 => Just(Step::Settle),
     ]
 }
 
-fn create() -> impl Strategy<Value = Step> {
-    let start = prop::option::of(-12..4_i64);
+fn request() -> impl Strategy<Value = WatchCreateRequest> {
     let filters = prop_oneof![4 => Just(vec![]), 1 => Just(vec![0]), 1 => Just(vec![1])];
-    (0..CLIENTS, 0..KEYS.len(), 0..KEYS.len(), start, filters).prop_map(
-        |(client, first, last, start, filters)| Step::Create {
-            client,
-            first,
-            last,
-            start,
-            filters,
-        },
-    )
+    (0..KEYS.len(), 0..KEYS.len(), filters).prop_map(|(one, other, filters)| {
+        let (first, last) = (one.min(other), one.max(other));
+        let range_end = match last {
+            _ if first == last => "",
+            3 => "\0",
+            _ => KEYS[last],
+        };
+        let range = WatchCreateRequest::between(KEYS[first], range_end);
+        WatchCreateRequest { filters, prev_kv: first == 0, ..range }
+    })
 }
 
 /// The request for a watcher, and the events that it has received.
@@ -143,12 +132,15 @@ impl Run {
                 }
             }
             Step::Compact(percent) => self.compact(percent),
-            Step::Create { client, first, last, start, filters } => {
-                self.create(client, (first, last), start, filters);
+            Step::Create(client, mut request, start) => {
+                let current = self.world.hub.revision();
+                request.start_revision = start.map_or(0, |distance| (current + distance).max(1));
+                self.listeners[client].asked.push(request.clone());
+                self.listeners[client].client.create(request);
             }
-            Step::Cancel { client, watch_id } => self.listeners[client].client.cancel(watch_id),
-            Step::Progress { client } => self.listeners[client].client.request_progress(),
-            Step::Read { client, count } => {
+            Step::Cancel(client, watch_id) => self.listeners[client].client.cancel(watch_id),
+            Step::Progress(client) => self.listeners[client].client.request_progress(),
+            Step::Read(client, count) => {
                 for _ in 0..count {
                     settle().await;
                     self.listeners[client].read(&self.world);
@@ -184,31 +176,6 @@ impl Run {
         if revision > history.compact_revision() {
             history.compact(revision);
         }
-    }
-
-    fn create(
-        &mut self,
-        client: usize,
-        (first, last): (usize, usize),
-        start: Option<i64>,
-        filters: Vec<i32>,
-    ) {
-        let current = self.world.hub.revision();
-        let (first, last) = (first.min(last), first.max(last));
-        let range_end = match last {
-            _ if first == last => "",
-            3 => "\0",
-            _ => KEYS[last],
-        };
-        let request = WatchCreateRequest {
-            start_revision: start.map_or(0, |distance| (current + distance).max(1)),
-            filters,
-            prev_kv: first == 0,
-            ..WatchCreateRequest::between(KEYS[first], range_end)
-        };
-        let listener = &mut self.listeners[client];
-        listener.asked.push(request.clone());
-        listener.client.create(request);
     }
 
     async fn finish(mut self) {

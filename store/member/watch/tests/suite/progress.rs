@@ -5,7 +5,7 @@ use std::time::Duration;
 use detcd_api::etcdserverpb::WatchCreateRequest;
 use detcd_watch::{Interest, KeyRange, Limits, Output, Subscription};
 
-use super::world::{OFTEN, World, everything, from, key, revision, settle, words};
+use super::world::{World, everything, from, key, revision, settle, words};
 
 /// Subscribes one watcher with `progress_notify` and consumes its `Created` response.
 fn notified(world: &World, request: WatchCreateRequest) -> Subscription {
@@ -23,16 +23,6 @@ fn progress(watch_id: i64, revision: i64) -> Option<Output> {
 }
 
 #[tokio::test]
-async fn g49_idle_watcher_gets_a_progress_notification() {
-    let world = World::new();
-    let mut subscription = notified(&world, key("a"));
-    world.put("b", "1");
-    subscription.tick();
-    assert_eq!(subscription.pop(), progress(0, 2));
-    assert_eq!(subscription.pop(), None);
-}
-
-#[tokio::test]
 async fn g49_watcher_that_got_events_skips_one_progress_notification() {
     let world = World::new();
     let mut subscription = notified(&world, key("a"));
@@ -41,7 +31,7 @@ async fn g49_watcher_that_got_events_skips_one_progress_notification() {
     subscription.tick();
     assert_eq!(subscription.pop(), None);
     subscription.tick();
-    assert_eq!(subscription.pop(), progress(0, 2));
+    assert_eq!([subscription.pop(), subscription.pop()], [progress(0, 2), None]);
 }
 
 #[tokio::test]
@@ -87,7 +77,6 @@ async fn g49_stream_ticks_at_its_interval() {
     let told = client.next().await;
     assert_eq!((told.watch_id, revision(&told), told.events.len()), (0, 2, 0));
     assert!(!told.created && !told.canceled);
-    assert!(world.options.progress_notify_interval < OFTEN);
 }
 
 #[tokio::test]

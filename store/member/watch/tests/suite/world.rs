@@ -6,10 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
-use detcd_api::etcdserverpb::{
-    ResponseHeader, WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest,
-    WatchResponse,
-};
+use detcd_api::etcdserverpb::*;
 use detcd_api::mvccpb;
 use detcd_runtime::stop::Stop;
 use detcd_runtime::tokio::TokioRuntime;
@@ -42,15 +39,14 @@ impl World {
         Self { history, hub, member: Arc::default(), stop: Stop::default(), options }
     }
 
-    /// Applies and publishes one request, and returns its revision.
-    pub(crate) fn apply(&self, changes: &[Change<'_>]) -> i64 {
+    /// Applies and publishes one request.
+    pub(crate) fn apply(&self, changes: &[Change<'_>]) {
         let (revision, events) = self.history.apply(changes);
         self.hub.publish(revision, &events);
-        revision
     }
 
-    pub(crate) fn put(&self, key: &str, value: &str) -> i64 {
-        self.apply(&[(key, Some(value))])
+    pub(crate) fn put(&self, key: &str, value: &str) {
+        self.apply(&[(key, Some(value))]);
     }
 
     pub(crate) fn put_each(&self, key: &str, values: &[&str]) {
@@ -59,21 +55,13 @@ impl World {
         }
     }
 
-    pub(crate) fn delete(&self, key: &str) -> i64 {
-        self.apply(&[(key, None)])
-    }
-
     pub(crate) fn connect(&self) -> Client {
         self.try_connect(MetadataMap::new()).expect("a stream without metadata is accepted")
     }
 
     pub(crate) fn try_connect(&self, metadata: MetadataMap) -> Result<Client, Status> {
-        let service = WatchService::<TokioRuntime>::new(
-            self.hub.clone(),
-            self.member.clone(),
-            self.options,
-            self.stop.clone(),
-        );
+        let (hub, member, stop) = (self.hub.clone(), self.member.clone(), self.stop.clone());
+        let service = WatchService::<TokioRuntime>::new(hub, member, self.options, stop);
         let (requests, received) = unbounded_channel();
         let received = tokio_stream::wrappers::UnboundedReceiverStream::new(received);
         let responses = service.open(metadata, received)?;
@@ -270,20 +258,14 @@ pub(crate) fn from(start_revision: i64, request: WatchCreateRequest) -> WatchCre
     WatchCreateRequest { start_revision, ..request }
 }
 
-/// Describes an event in short form: `2 a=x` is a put at revision 2, `3 -a` a deletion at revision 3. A previous value
-/// follows in brackets: `3 -a (x)`.
-pub(crate) fn word(event: &mvccpb::Event) -> String {
-    let text = |kv: &mvccpb::KeyValue| String::from_utf8_lossy(&kv.value).into_owned();
+/// Describes an event in short form: `2 a=x` is a put at revision 2, `3 -a` a deletion at revision 3.
+fn word(event: &mvccpb::Event) -> String {
     let kv = event.kv.as_ref().expect("an event has a key");
-    let key = String::from_utf8_lossy(&kv.key);
-    let revision = kv.mod_revision;
-    let change = match event.r#type() {
-        mvccpb::event::EventType::Put => format!("{revision} {key}={}", text(kv)),
-        mvccpb::event::EventType::Delete => format!("{revision} -{key}"),
-    };
-    match &event.prev_kv {
-        Some(previous) => format!("{change} ({})", text(previous)),
-        None => change,
+    assert_eq!(event.prev_kv, None, "prev_kv was not requested");
+    let (key, value) = (String::from_utf8_lossy(&kv.key), String::from_utf8_lossy(&kv.value));
+    match event.r#type() {
+        mvccpb::event::EventType::Put => format!("{} {key}={value}", kv.mod_revision),
+        mvccpb::event::EventType::Delete => format!("{} -{key}", kv.mod_revision),
     }
 }
 
@@ -294,6 +276,3 @@ pub(crate) fn words(events: &[mvccpb::Event]) -> Vec<String> {
 pub(crate) fn revision(response: &WatchResponse) -> i64 {
     response.header.expect("every response has a header").revision
 }
-
-/// The minimum interval of progress notifications.
-pub(crate) const OFTEN: Duration = Duration::from_millis(100);
