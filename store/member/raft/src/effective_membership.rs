@@ -75,20 +75,14 @@ fn observation(stored: &StoredMembership) -> Observation {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::{BTreeMap, BTreeSet};
-
     use openraft::vote::leader_id_std::CommittedLeaderId;
 
-    use super::super::{MemberNode, Membership};
     use super::*;
+    use crate::Membership;
 
     fn stored(index: u64, sets: &[&[u64]]) -> StoredMembership {
-        let sets: Vec<BTreeSet<u64>> =
-            sets.iter().map(|set| set.iter().copied().collect()).collect();
-        let nodes: BTreeMap<u64, MemberNode> =
-            sets.iter().flatten().map(|id| (*id, MemberNode::default())).collect();
-        let membership = Membership::new(sets, nodes).expect("every voter has a node");
-        StoredMembership::new(Some(log_id(index)), membership)
+        let sets = sets.iter().map(|set| set.iter().copied().collect()).collect();
+        StoredMembership::new(Some(log_id(index)), Membership::new_with_defaults(sets, []))
     }
 
     fn log_id(index: u64) -> LogId {

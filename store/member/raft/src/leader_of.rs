@@ -26,29 +26,18 @@ mod tests {
 
     use super::*;
 
-    fn metrics(
-        state: ServerState,
-        current_leader: Option<u64>,
-    ) -> RaftServerMetrics<TypeConfig<TokioRuntime>> {
-        let membership_config = std::sync::Arc::default();
-        let committed_membership_config = std::sync::Arc::default();
-        let vote = Vote::new_committed(3, 1);
-        let id = 1;
-        RaftServerMetrics {
-            last_leader_contact: None,
-            id,
-            vote,
-            state,
-            current_leader,
-            membership_config,
-            committed_membership_config,
-        }
-    }
-
     #[test]
     fn a_stored_vote_for_itself_does_not_make_a_member_the_leader() {
-        let told = |state, leader| {
-            let metrics = metrics(state, leader);
+        let told = |state, current_leader| {
+            let metrics = RaftServerMetrics::<TypeConfig<TokioRuntime>> {
+                last_leader_contact: None,
+                id: 1,
+                vote: Vote::new_committed(3, 1),
+                state,
+                current_leader,
+                membership_config: Default::default(),
+                committed_membership_config: Default::default(),
+            };
             (leader_of(&metrics), leads(&metrics))
         };
         assert_eq!(told(ServerState::Leader, Some(1)), (Some(1), true));

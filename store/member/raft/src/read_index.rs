@@ -252,11 +252,8 @@ mod tests {
     use crate::codec;
 
     fn membership(configs: &[&[u64]]) -> Membership {
-        let configs: Vec<BTreeSet<u64>> =
-            configs.iter().map(|voters| voters.iter().copied().collect()).collect();
-        let nodes = configs.iter().flatten().map(|id| (*id, MemberNode::default()));
-        let nodes: std::collections::BTreeMap<u64, MemberNode> = nodes.collect();
-        Membership::new(configs, nodes).expect("every voter has a node")
+        let configs = configs.iter().map(|voters| voters.iter().copied().collect()).collect();
+        Membership::new_with_defaults(configs, [])
     }
 
     #[test]

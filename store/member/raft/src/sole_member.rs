@@ -29,16 +29,12 @@ fn is_alone(id: u64, committed: &StoredMembership, effective: &StoredMembership)
 
 #[cfg(test)]
 mod tests {
-    use std::collections::{BTreeMap, BTreeSet};
-
     use super::*;
-    use crate::{MemberNode, Membership};
+    use crate::Membership;
 
     fn stored(voters: &[u64], learners: &[u64]) -> StoredMembership {
-        let nodes: BTreeMap<u64, MemberNode> =
-            voters.iter().chain(learners).map(|id| (*id, MemberNode::default())).collect();
-        let voters: BTreeSet<u64> = voters.iter().copied().collect();
-        StoredMembership::new(None, Membership::new(vec![voters], nodes).unwrap())
+        let voters = vec![voters.iter().copied().collect()];
+        StoredMembership::new(None, Membership::new_with_defaults(voters, learners.to_vec()))
     }
 
     #[test]

@@ -28,18 +28,13 @@ impl AppliedMembership {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
-    use detcd_raft::{MemberNode, Membership};
+    use detcd_raft::Membership;
 
     use super::*;
 
     fn membership(ids: &[u64]) -> StoredMembership {
-        let voters = ids.iter().copied().collect();
-        let nodes: BTreeMap<u64, MemberNode> =
-            ids.iter().map(|id| (*id, MemberNode::default())).collect();
-        let membership = Membership::new(vec![voters], nodes).expect("all voters are nodes");
-        StoredMembership::new(None, membership)
+        let voters = vec![ids.iter().copied().collect()];
+        StoredMembership::new(None, Membership::new_with_defaults(voters, []))
     }
 
     #[test]

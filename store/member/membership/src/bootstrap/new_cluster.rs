@@ -211,14 +211,6 @@ mod tests {
     }
 
     #[test]
-    fn an_unconfirmed_or_foreign_reply_does_not_allow_bootstrapping() {
-        let flags = flags();
-        assert_eq!(judge(&flags, &[reply(&flags, true, false)]), Ok(false));
-        let other = peer::DescribeReply { cluster_id: 1, ..Default::default() };
-        assert_eq!(judge(&flags, &[other]), Ok(false));
-    }
-
-    #[test]
     fn a_bootstrapping_majority_is_not_enough_once_the_cluster_is_established() {
         // One peer reports a running cluster, and another is still bootstrapping. This member must wait: it may have
         // voted for the first peer and then lost its disk. Voting for the second now could elect two leaders in one

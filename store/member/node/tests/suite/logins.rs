@@ -24,7 +24,7 @@ async fn log_in(api: &Api, password: &str) -> Result<String, Error> {
     Ok(api.auth().authenticate(request).await.map_err(known)?.into_inner().token)
 }
 
-fn signed<T>(token: &str, message: T) -> Request<T> {
+pub(crate) fn signed<T>(token: &str, message: T) -> Request<T> {
     let mut request = Request::new(message);
     request.metadata_mut().insert("token", token.parse().unwrap());
     request

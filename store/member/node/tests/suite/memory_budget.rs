@@ -16,8 +16,7 @@ use sim::trace::Trace;
 use tonic::Code;
 
 use crate::operator::*;
-
-const BUDGET_BYTES: usize = 4 << 20;
+use crate::overload::{BUDGET_BYTES, open_watch, shrink_budget};
 
 fn with_small_budget(seed: u64, test: impl AsyncFnOnce(&Operator) + Send + 'static) {
     with_memory(seed, None, test);
@@ -38,8 +37,7 @@ pub(crate) fn with_memory(
     };
     let config = defaults(1, |it| {
         if limit.is_none() {
-            (it.memory_budget_bytes, it.sizes.chunk_bytes) = (BUDGET_BYTES, 64 << 10);
-            (it.sizes.row_cache_bytes, it.sizes.log_cache_bytes) = (0, 0);
+            shrink_budget(it);
         }
     });
     operate_in(world, seed, config, async move |op| {
@@ -73,6 +71,11 @@ impl Data {
         Self { range: RangeRequest::between(format!("{prefix}/"), format!("{prefix}0")), pairs }
     }
 
+    fn deletion(&self, prev_kv: bool) -> DeleteRangeRequest {
+        let RangeRequest { key, range_end, .. } = self.range.clone();
+        DeleteRangeRequest { key, range_end, prev_kv }
+    }
+
     fn expect(&self, kvs: Vec<KeyValue>) {
         assert!(Vec::from_iter(kvs.into_iter().map(|kv| (kv.key, kv.value))) == self.pairs);
     }
@@ -85,13 +88,8 @@ impl Data {
             return self.expect(client.kv().range(range).await.unwrap().into_inner().kvs);
         }
         let success = [range.into(), PutRequest::new("other", "").into()][..operations].to_vec();
-        let mut txn = client
-            .kv()
-            .txn(TxnRequest { success, ..Default::default() })
-            .await
-            .unwrap()
-            .into_inner();
-        match txn.responses.remove(0).response {
+        let txn = client.kv().txn(TxnRequest { success, ..Default::default() }).await.unwrap();
+        match txn.into_inner().responses.remove(0).response {
             Some(response_op::Response::ResponseRange(range)) => self.expect(range.kvs),
             other => panic!("{other:?}"),
         }
@@ -100,14 +98,8 @@ impl Data {
     async fn watch_deletion(&self, client: &Api, start_revision: i64) {
         let RangeRequest { key, range_end, .. } = self.range.clone();
         let fragment = pick(&[false, true]);
-        let create = WatchCreateRequest {
-            key,
-            range_end,
-            start_revision,
-            prev_kv: true,
-            fragment,
-            ..Default::default()
-        };
+        let all = WatchCreateRequest::between(key, range_end);
+        let create = WatchCreateRequest { start_revision, prev_kv: true, fragment, ..all };
         let mut responses =
             client.watch().watch(stream::iter([create.into()])).await.unwrap().into_inner();
         let (mut previous, mut is_complete) = (Vec::new(), false);
@@ -132,14 +124,7 @@ async fn mix(op: &Operator) {
         let client = &clients[number % clients.len()];
         wait(pick(&[0, 5, 50])).await;
         match number {
-            0 => {
-                let RangeRequest { key, range_end, .. } = deleted.range.clone();
-                client
-                    .kv()
-                    .delete_range(DeleteRangeRequest { key, range_end, prev_kv: false })
-                    .await
-                    .unwrap();
-            }
+            0 => _ = client.kv().delete_range(deleted.deletion(false)).await.unwrap(),
             _ if pick(&[true, false, false]) => deleted.watch_deletion(client, next_revision).await,
             _ => kept.read(client).await,
         }
@@ -161,7 +146,6 @@ type Pairs = Vec<(Bytes, Bytes)>;
 
 /// Draws operations, and applies them to `data`. Adds the key-values that each must return to `lists`.
 fn draw_branch(data: &mut Data, is_writing: bool, lists: &mut Vec<Pairs>) -> Vec<RequestOp> {
-    let RangeRequest { key, range_end, .. } = data.range.clone();
     let draw = |_| {
         let any = below(data.pairs.len().max(1));
         let (op, list): (RequestOp, _) = match pick(&[0, 0, 1, 2, 3, 4, 5]) {
@@ -171,10 +155,8 @@ fn draw_branch(data: &mut Data, is_writing: bool, lists: &mut Vec<Pairs>) -> Vec
                 sorted.truncate(if limit > 0 { limit as usize } else { usize::MAX });
                 let (sort_target, sort_order) =
                     (SortTarget::Value.into(), SortOrder::Descend.into());
-                (
-                    RangeRequest { sort_target, sort_order, limit, ..data.range.clone() }.into(),
-                    sorted,
-                )
+                let range = RangeRequest { sort_target, sort_order, limit, ..data.range.clone() };
+                (range.into(), sorted)
             }
             2 if is_writing && !data.pairs.is_empty() => {
                 let pair = data.pairs.remove(any);
@@ -182,9 +164,7 @@ fn draw_branch(data: &mut Data, is_writing: bool, lists: &mut Vec<Pairs>) -> Vec
                 (DeleteRangeRequest { prev_kv: true, ..deletion }.into(), vec![pair])
             }
             3 if is_writing && pick(&[true, false, false]) => {
-                let (key, range_end) = (key.clone(), range_end.clone());
-                let deletion = DeleteRangeRequest { key, range_end, prev_kv: true };
-                (deletion.into(), std::mem::take(&mut data.pairs))
+                (data.deletion(true).into(), std::mem::take(&mut data.pairs))
             }
             4 if is_writing => {
                 let success = draw_branch(data, pick(&[false, true]), lists);
@@ -242,7 +222,7 @@ async fn large_transactions(op: &Operator) {
             let response = client.kv().txn(txn).await.unwrap().into_inner();
             assert!(response.succeeded == holds && returned(response) == lists);
         }
-        let deletion = DeleteRangeRequest { key, range_end, prev_kv: true };
+        let deletion = data.deletion(true);
         data.expect(client.kv().delete_range(deletion).await.unwrap().into_inner().prev_kvs);
     };
     let compactions = async {
@@ -309,10 +289,8 @@ fn lists_without_values_may_exceed_the_budget() {
             let success = vec![RangeRequest { keys_only: true, ..range }.into(); 12];
             let txn = client.kv().txn(TxnRequest { success, ..Default::default() }).await.unwrap();
             for op in txn.into_inner().responses {
-                let Some(response_op::Response::ResponseRange(list)) = op.response else {
-                    panic!()
-                };
-                assert!(list.kvs == kvs);
+                use response_op::Response::ResponseRange;
+                assert!(matches!(op.response, Some(ResponseRange(list)) if list.kvs == kvs));
             }
             let held = op.usage().peak_bytes - before;
             assert!((held as usize) < BUDGET_BYTES, "the client takes {held} bytes");
@@ -363,9 +341,8 @@ fn unread_observers_take_bounded_memory_and_miss_no_value() {
         }
         let read = async |mut observer: tonic::Streaming<LeaderResponse>| {
             for number in 0..40 {
-                assert!(
-                    observer.message().await.unwrap().unwrap().kv.unwrap().value == value(number)
-                );
+                let kv = observer.message().await.unwrap().unwrap().kv.unwrap();
+                assert!(kv.value == value(number));
             }
         };
         join_all(observers.into_iter().map(read)).await;
@@ -399,10 +376,8 @@ fn a_flood_of_new_watchers_is_held_back_and_its_stream_goes_on() {
 #[test]
 fn too_many_watchers_wait_for_a_cancellation_and_leave_room_for_calls() {
     with_small_budget(1, async |op| {
-        let (client, (requests, mut queue)) =
-            (op.api(1).await, tokio::sync::mpsc::unbounded_channel());
-        let queue = stream::poll_fn(move |task| queue.poll_recv(task));
-        let mut responses = client.watch().watch(queue).await.unwrap().into_inner();
+        let client = op.api(1).await;
+        let (requests, mut responses) = open_watch(&client).await.unwrap();
         let mut watchers = 0;
         loop {
             requests.send(WatchCreateRequest::key(vec![b'k'; 7 << 10]).into()).unwrap();

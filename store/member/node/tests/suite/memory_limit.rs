@@ -20,8 +20,7 @@ async fn write(client: &Api, batch: usize, (key_bytes, lease): (usize, i64)) -> 
 }
 
 async fn delete_before(client: &Api, batch: usize) -> Result<i64, Status> {
-    let range_end = format!("{batch:05}").into();
-    let request = DeleteRangeRequest { key: "0".into(), range_end, prev_kv: false };
+    let request = DeleteRangeRequest::between("0", format!("{batch:05}"));
     Ok(client.kv().delete_range(request).await?.into_inner().header.unwrap().revision)
 }
 
@@ -43,8 +42,7 @@ async fn count(client: &Api) -> usize {
 }
 
 fn watch_all(start_revision: i64) -> WatchRequest {
-    let RangeRequest { key, range_end, .. } = RangeRequest::all();
-    WatchCreateRequest { key, range_end, start_revision, ..Default::default() }.into()
+    WatchCreateRequest { start_revision, ..WatchCreateRequest::all() }.into()
 }
 
 async fn fill_and_free(op: &Operator) {
@@ -54,8 +52,7 @@ async fn fill_and_free(op: &Operator) {
     assert!(used > LIMIT_BYTES / 5 * 3, "{kind:?} is refused at {used} bytes");
     for end in (0..batches / 2).step_by(1 + batches / 50) {
         let revision = delete_before(&client, end).await.unwrap();
-        let compaction = CompactionRequest { revision, physical: true };
-        client.kv().compact(compaction).await.unwrap();
+        compact(&client, revision).await;
     }
     assert!(op.usage().peak_bytes < LIMIT_BYTES, "{kind:?}");
     wait(6_000).await;
@@ -85,8 +82,7 @@ fn a_deletion_beyond_the_free_memory_changes_nothing_and_works_in_parts() {
         let (mut first, mut second) = (client.kv(), client.kv());
         let (_, flipped) = tokio::join!(first.put(PutRequest::new("switch", "")), second.txn(txn));
         assert_eq!(flipped.unwrap_err().code(), Code::ResourceExhausted);
-        let switch = DeleteRangeRequest { key: "switch".into(), ..Default::default() };
-        client.kv().delete_range(switch).await.unwrap();
+        client.kv().delete_range(DeleteRangeRequest::key("switch")).await.unwrap();
         let refusal = delete_before(&client, batches).await.unwrap_err();
         assert_eq!(
             (refusal.code(), count(&client).await),

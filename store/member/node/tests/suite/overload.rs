@@ -1,26 +1,25 @@
 //! A careless client stays within the memory budget, and hardly delays a polite one.
 
 use detcd_api::etcdserverpb::*;
+use detcd_node::config::Config;
 use futures_util::future::{join, join_all};
 use futures_util::stream;
-use sim::ClusterConfig;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
-use tonic::{Request, Streaming};
+use tonic::Streaming;
 
+use crate::logins::signed;
 use crate::operator::*;
 
-const BUDGET_BYTES: usize = 4 << 20;
+pub(crate) const BUDGET_BYTES: usize = 4 << 20;
 /// This many values exceed the largest result that the budget holds.
 const KEYS: usize = 120;
 const VALUE_BYTES: usize = 30_000;
 
 type Watch = (UnboundedSender<WatchRequest>, Streaming<WatchResponse>);
 
-fn small_budget(members: usize) -> ClusterConfig {
-    settings(members, |it| {
-        (it.memory_budget_bytes, it.sizes.chunk_bytes) = (BUDGET_BYTES, 64 << 10);
-        (it.sizes.row_cache_bytes, it.sizes.log_cache_bytes) = (0, 0);
-    })
+pub(crate) fn shrink_budget(it: &mut Config) {
+    (it.memory_budget_bytes, it.sizes.chunk_bytes) = (BUDGET_BYTES, 64 << 10);
+    (it.sizes.row_cache_bytes, it.sizes.log_cache_bytes) = (0, 0);
 }
 
 async fn fill(api: &Api) {
@@ -41,7 +40,7 @@ fn charged_bytes(op: &Operator) -> usize {
     op.held(1).iter().filter(|it| it.0.contains("budget")).map(|it| it.1).sum()
 }
 
-async fn open_watch(api: &Api) -> Option<Watch> {
+pub(crate) async fn open_watch(api: &Api) -> Option<Watch> {
     let (sender, mut receiver) = unbounded_channel();
     let requests = stream::poll_fn(move |task| receiver.poll_recv(task));
     Some((sender, api.watch().watch(requests).await.ok()?.into_inner()))
@@ -58,7 +57,7 @@ async fn replays(api: &Api, count: usize) -> Vec<Watch> {
 
 #[test]
 fn unpaged_reads_keep_their_revision_through_a_compaction() {
-    operate(1, small_budget(1), async |op| {
+    operate(1, settings(1, shrink_budget), async |op| {
         let (polite, careless) = (op.ready().await, op.api_with_window(1, 8 << 10).await);
         fill(&polite).await;
         // This row still waits for its commit when the reads begin.
@@ -80,7 +79,7 @@ fn unpaged_reads_keep_their_revision_through_a_compaction() {
 
 #[test]
 fn unread_watches_leave_room_for_others_and_lose_their_connection() {
-    operate(1, small_budget(1), async |op| {
+    operate(1, settings(1, shrink_budget), async |op| {
         let (polite, careless) = (op.ready().await, op.api_with_window(1, 1 << 10).await);
         fill(&polite).await;
         let _unread = within_budget(op, replays(&careless, 30)).await;
@@ -97,7 +96,7 @@ fn unread_watches_leave_room_for_others_and_lose_their_connection() {
 
 #[test]
 fn renewals_and_heartbeats_pass_when_a_connection_has_used_up_its_memory() {
-    operate(1, small_budget(3), async |op| {
+    operate(1, settings(3, shrink_budget), async |op| {
         let (polite, careless) = (op.ready().await, op.api(1).await);
         fill(&polite).await;
         let mut watches = replays(&op.api_with_window(1, 1 << 10).await, 30).await;
@@ -151,8 +150,7 @@ fn a_users_flood_is_restrained_when_it_meets_another_user() {
         };
         let (root, ann) = (log_in("root").await, log_in("ann").await);
         let write = async |api: &Api, token: &str, bytes| {
-            let mut request = Request::new(PutRequest::new("key", vec![0; bytes]));
-            request.metadata_mut().insert("token", token.parse().unwrap());
+            let request = signed(token, PutRequest::new("key", vec![0; bytes]));
             api.kv().put(request).await.unwrap().into_inner().header.unwrap().revision
         };
         let writer = async |number: usize| {

@@ -20,28 +20,10 @@ struct Snapshot {
     frames: Vec<(u8, Vec<u8>, Vec<u8>)>,
 }
 
-/// The checksums stay valid.
-const FLAWS_OF_FRAMES: [fn(&mut Snapshot); 19] = [
-    |it| _ = it.frames.remove(0),
-    |it| it.frames[0].1[0] ^= 1,
-    |it| it.frames[0].2[0] = 3,
-    |it| it.frames[0].2[4] ^= 1,
-    |it| _ = it.frames.remove(1),
-    |it| it.frames[1].2.truncate(20),
-    |it| it.frames[1].2[16] ^= 1,
-    |it| it.frames[2].1 = vec![99],
-    |it| it.frames.swap(4, 5),
-    |it| it.frames.swap(5, 6),
-    |it| it.frames[6] = it.frames[5].clone(),
-    |it| it.frames[5].1[8] = 0xff,
-    |it| it.frames[5].1.truncate(15),
-    |it| it.frames[5].2[0] = 9,
-    |it| it.frames.insert(7, (9, Vec::new(), Vec::new())),
-    |it| it.frames[7].2[0] += 1,
-    |it| it.frames[7].2[8] += 1,
-    |it| it.frames[7].1.push(0),
-    |it| it.frames[7].2.push(0),
-];
+/// Another cluster, an applied index that differs from the header's, and a wrong count of rows. The checksums stay
+/// valid. The storage's `invalid_snapshots` has all other flaws.
+const FLAWS_OF_FRAMES: [fn(&mut Snapshot); 3] =
+    [|it| it.frames[0].2[4] ^= 1, |it| it.frames[1].2[16] ^= 1, |it| it.frames[7].2[0] += 1];
 const FLAWS_OF_CHUNKS: [fn(&mut SnapshotChunk); 7] = [
     |it| set_data(it, [&it.data[..it.data.len() - 4], &[0; 4]].concat()),
     |it| set_data(it, it.data[..it.data.len() - 29].into()),
