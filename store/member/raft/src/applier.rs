@@ -340,6 +340,8 @@ impl<R: Runtime> RaftSnapshotBuilder<TypeConfig<R>> for Applier<R> {
         self.state.storage().meter().built_snapshot(begin.elapsed());
         let meta = snapshot_meta(&last_applied)?;
         let (index, term) = (last_applied.position.index, last_applied.position.term);
+        let durable = self.state.storage().durable().map(|it| it.position.index);
+        assert!(durable >= Some(index), "the log may be purged only up to the durable database");
         self.observer.observe(Observation::SnapshotBuilt { index, term });
         tracing::info!("snapshot-index" = index, "saved snapshot to disk");
         Ok(Snapshot::<R> { meta, snapshot: SnapshotData::Built })
