@@ -36,6 +36,7 @@ pub use discovery::DiscoveryService;
 pub use disk_content::{Content, DiskCopy, FileSize, LogEntry, Recovered, View};
 pub use membership::Newcomer;
 pub use observed::{DiskFinding, Observed, Record, Status};
+pub use process::start_node;
 pub use tls::{CERTIFICATE_USER, proxy_tls_flags};
 
 #[deprecated(note = "use `DiskFinding`")]

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use detcd_audit::Filter;
-use detcd_node::node::{self, Ending, Environment, Node};
+use detcd_node::config::Config;
+use detcd_node::node::{self, Ending, Environment, Node, StartError};
 use detcd_node::stop::Stop;
+use futures_util::future::BoxFuture;
 use openraft_rt::{AsyncRuntime, Select2};
 
 use super::audit::{Audit, AuditDisk};
@@ -14,6 +16,14 @@ use super::{Cluster, DiscoveryService, Observed, tls};
 use crate::disk::SimDisk;
 use crate::process::Surroundings;
 use crate::runtime::SimRuntime;
+
+/// Starts a member. This function is not generic, so its callers do not compile the member's code again.
+pub fn start_node(
+    config: Config,
+    environment: Environment,
+) -> BoxFuture<'static, Result<Node<SimRuntime>, StartError>> {
+    node::start(config, environment)
+}
 
 impl Cluster {
     /// Starts the process of a member. It runs until the member fails, is removed or is killed.
@@ -63,7 +73,7 @@ impl Process {
                 disk: Arc::new(around.disk),
                 observer: audit.as_ref().map_or(observer.clone(), |audit| audit.observer(observer)),
             };
-            match node::start::<SimRuntime>(settings.now(), environment).await {
+            match start_node(settings.now(), environment).await {
                 Ok(node) => self.serve(node, audit.take()).await,
                 Err(error) if settings.is_worth_another_start(&error) => {
                     SimRuntime::sleep(SUPERVISION_PAUSE).await;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use detcd_config::Config;
 use detcd_data_dir::takeover::{self, Folders};
-use detcd_node::node::{self, Environment, Node};
+use detcd_node::node::{Environment, Node};
 use detcd_raft::observer::NoObserver;
 use detcd_replica::Unavailable;
 use detcd_runtime::Disk;
@@ -57,7 +57,7 @@ async fn take_over(around: Surroundings, etcd: Folders) -> Result<Node<SimRuntim
     }
     let environment =
         Environment { network: Arc::new(around.network), disk, observer: Arc::new(NoObserver) };
-    Ok(node::start::<SimRuntime>(config, environment).await?)
+    Ok(sim::cluster::start_node(config, environment).await?)
 }
 
 async fn start(around: Surroundings, etcd: Folders) -> Result<State, Failure> {
