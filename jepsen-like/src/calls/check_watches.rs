@@ -168,15 +168,19 @@ impl<'a> Checker<'a> {
         require(revision <= newest, "is told of a future revision", &newest)?;
         let is_meant = |id: &i64| [WHOLE_STREAM, *id].contains(&response.watch_id);
         for id in Vec::from_iter(self.watchers.keys().copied().filter(is_meant)) {
-            self.receive(id, Vec::new(), revision)?;
+            let overtaken = self.comparable(self.due(&self.watchers[&id], revision));
+            require(overtaken.is_empty(), "is told of progress before its events", &overtaken)?;
+            self.advance(id, revision);
         }
         Ok(())
     }
 
     fn events(&mut self, response: &WatchResponse) -> Checked {
         let id = response.watch_id;
-        let watcher =
-            self.watchers.get_mut(&id).ok_or(("gets events after its end", String::new()))?;
+        let watcher = self
+            .watchers
+            .get_mut(&id)
+            .ok_or(("that does not exist gets events", id.to_string()))?;
         watcher.fragments.extend(response.events.iter().cloned().map(convert::event));
         if response.fragment {
             let Watcher { request, fragments, .. } = &self.watchers[&id];
@@ -191,18 +195,16 @@ impl<'a> Checker<'a> {
         let is_permitted =
             moments.any(|it| it.revision >= last && self.may_read(&watcher.request, it));
         require(is_permitted, "gets an event that its user may not read", watcher)?;
-        self.receive(id, events, last)
-    }
-
-    /// Compares `events` with all that the watcher must get up to the revision `last`.
-    fn receive(&mut self, id: i64, events: Vec<KvEvent>, last: i64) -> Checked {
-        let watcher = &self.watchers[&id];
         let (right, given) = (self.comparable(self.due(watcher, last)), self.comparable(events));
         let place = right.iter().zip(&given).take_while(|(right, given)| right == given).count();
         let first_difference = ("right", right.get(place), "given", given.get(place), watcher);
         require(right == given, "gets wrong events", &first_difference)?;
-        self.watchers.entry(id).and_modify(|it| it.next = it.next.max(last + 1));
+        self.advance(id, last);
         Ok(())
+    }
+
+    fn advance(&mut self, id: i64, last: i64) {
+        self.watchers.entry(id).and_modify(|it| it.next = it.next.max(last + 1));
     }
 
     fn due(&self, watcher: &Watcher, last: i64) -> Vec<KvEvent> {

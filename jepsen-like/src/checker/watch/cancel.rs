@@ -17,7 +17,7 @@ pub(super) fn nothing_after_it(received: &Received, recorded: Recorded<'_>) -> C
     }
 }
 
-pub(super) fn is_valid_reason(reason: &str) -> bool {
+fn is_valid_reason(reason: &str) -> bool {
     let errors = [
         Error::PermissionDenied,
         Error::UserEmpty,
@@ -32,11 +32,15 @@ pub(super) fn has_a_reason(
     received: &Received,
     recorded: Recorded<'_>,
     compact_revision: i64,
-    is_explained: bool,
+    reason: &str,
+    was_asked_for: bool,
 ) -> Checked {
     if compact_revision <= 0 {
-        let text = "it was ended without a valid reason";
-        return if is_explained { Ok(()) } else { Err(recorded.breaks(GUARANTEE, text)) };
+        if was_asked_for || is_valid_reason(reason) {
+            return Ok(());
+        }
+        let text = format!("it was ended without a valid reason: {reason:?}");
+        return Err(recorded.breaks(GUARANTEE, &text));
     }
     let needed = received.needs();
     let text = if needed >= compact_revision {

@@ -64,8 +64,7 @@ impl Watcher {
             WatchRecord::Progress { revision } => self.progress(recorded, *revision),
             WatchRecord::Canceled { compact_revision, reason, asked } => {
                 self.received.phase = Phase::Canceled;
-                let is_explained = *asked || cancel::is_valid_reason(reason);
-                cancel::has_a_reason(&self.received, recorded, *compact_revision, is_explained)
+                cancel::has_a_reason(&self.received, recorded, *compact_revision, reason, *asked)
             }
             WatchRecord::Broken { .. } => {
                 self.received.phase = Phase::Broken;

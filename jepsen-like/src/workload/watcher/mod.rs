@@ -307,6 +307,10 @@ fn route(watches: &mut [Watch], member: usize, response: WatchResponse) -> bool 
             _ => false,
         };
     }
+    if id < 0 && !response.events.is_empty() {
+        watches.iter_mut().for_each(|watch| watch.abort("its stream got events for no watch"));
+        return true;
+    }
     if id < 0 {
         let revision = response.header.as_ref().map_or(0, |header| header.revision);
         watches.iter_mut().for_each(|watch| watch.progressed(revision));

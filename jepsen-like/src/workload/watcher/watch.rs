@@ -206,6 +206,15 @@ impl Watch {
         Some(id)
     }
 
+    /// Ends the watch because the server has broken the protocol. The checker accepts no such `reason`.
+    pub(super) fn abort(&mut self, reason: &str) {
+        if matches!(self.stage, Stage::Active(_)) {
+            let reason = reason.to_owned();
+            self.record(WatchRecord::Canceled { compact_revision: 0, reason, asked: false });
+            self.end();
+        }
+    }
+
     /// Detaches the watch from its broken stream.
     pub(super) fn broken(&mut self, reason: &str) {
         if matches!(self.stage, Stage::Active(_)) {
