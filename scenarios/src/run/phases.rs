@@ -21,20 +21,14 @@ use super::accidents::Accidents;
 use super::actors::callers::Callers;
 use super::actors::monitor::Monitor as Scraper;
 use super::background::Background;
-use super::checks::audit_logs;
 use super::checks::change_site::SimulatedSite;
-use super::checks::crash_recovery;
 use super::checks::findings::{Findings, seconds};
-use super::checks::judge;
 use super::checks::liveness::{ATTEMPT, Liveness};
 use super::checks::monitor::Monitor;
-use super::checks::panic_verdict;
-use super::checks::quorum_recovery;
-use super::checks::rest;
+use super::checks::{audit_logs, crash_recovery, judge, panic_verdict, quorum_recovery, rest};
 use super::cluster::members::Members;
-use super::faults::discovery;
-use super::faults::healing;
 use super::faults::late_founder::LateFounder;
+use super::faults::{discovery, healing};
 use super::model_log::ModelLog;
 use super::operator::epilogue::Epilogue;
 use super::operator::maintenance::MaintenanceClient;
@@ -47,7 +41,9 @@ use crate::dice::Dice;
 use crate::panics::{self, Judged, MEMBER_PANIC, Slot};
 use crate::plan::{Actor, Plan};
 use crate::step::Action;
-use crate::workload::{Operator, Progress, Recorder, Session, StopSign, restore_saved};
+use crate::workload::{
+    Operator, Progress, Recorder, Session, StopSign, read_snapshot, restore_saved,
+};
 
 /// The time limit for the first election and for recovery, in election timeouts. On slow machines, each timeout is
 /// extended by the duration of a slow request.
@@ -335,7 +331,14 @@ impl Run {
     /// Adds the saved snapshots and the audit logs to the history.
     async fn record_files(&self) {
         for snapshot in self.recorder.take_snapshots() {
-            self.recorder.upkeep(restore_saved(&self.world, &snapshot).await);
+            let restored = restore_saved(&self.world, &snapshot).await;
+            let (revision, kvs) = read_snapshot(&snapshot.file).expect("it was restored");
+            let record = MaintenanceRecord::Snapshot { revision, kvs };
+            if restored.record != record {
+                let message = format!("the restore of revision {revision} differs from its file");
+                self.findings.add("restore", message);
+            }
+            self.recorder.upkeep(MaintenanceLine { record, ..restored });
         }
         if self.plan.cluster.audit {
             audit_logs::record(&self.members, &self.recorder, &self.model, &self.findings).await;

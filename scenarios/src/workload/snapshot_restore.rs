@@ -26,17 +26,10 @@ pub(crate) const HASH_BYTES: usize = 32;
 pub async fn restore_saved(world: &World, saved: &SavedSnapshot) -> MaintenanceLine {
     let SavedSnapshot { called, time, member, file } = saved;
     let name = format!("snapshot of {member} at {called}");
-    let (revision, kvs) = restore(world, &name, file).await;
-    let record = MaintenanceRecord::Snapshot { revision, kvs };
-    MaintenanceLine { time: *time, called: *called, member: *member, record }
-}
-
-/// Restores a snapshot file, and returns its revision and its current keys in order.
-async fn restore(world: &World, name: &str, file: &[u8]) -> (i64, Vec<KeyValue>) {
-    let disk = SimDisk::new(name, world.streams(), world.trace().clone());
+    let disk = SimDisk::new(&name, world.streams(), world.trace().clone());
     let disk = Arc::new(disk.mount());
     let cluster = Config::default().cluster().expect("the defaults are valid");
-    restore_onto(disk.clone(), &cluster, name, file, 0).await;
+    restore_onto(disk.clone(), &cluster, &name, file, 0).await;
 
     let identity = Identity { cluster_id: cluster.id, member_id: cluster.local };
     let (_log, durable) = <SimRuntime as AsyncRuntime>::Watch::channel(Some(u64::MAX));
@@ -47,7 +40,8 @@ async fn restore(world: &World, name: &str, file: &[u8]) -> (i64, Vec<KeyValue>)
     let rows = storage.scan(Revision::default(), end, usize::MAX, usize::MAX).await;
     let rows = rows.unwrap_or_else(|error| panic!("{name}: {error}"));
     storage.stop().await;
-    (machine.revision(), live(rows))
+    let record = MaintenanceRecord::Snapshot { revision: machine.revision(), kvs: live(rows) };
+    MaintenanceLine { time: *time, called: *called, member: *member, record }
 }
 
 /// Reads the revision and the current keys of a snapshot file without restoring it.

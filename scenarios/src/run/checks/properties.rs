@@ -11,6 +11,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
             "A member releases all memory, turns, watches and pins of clients that have left."
         }
         "stored changes" => "Every stored moment can be restored, and every gap is reported.",
+        "restore" => "A restored member has the revision and the keys of its snapshot file.",
         "blocking calls" => "A running member makes its disk calls outside the runtime's threads.",
         "block repair" => "A member repairs a damaged block whose rows the other members have.",
         "bounded growth" => {

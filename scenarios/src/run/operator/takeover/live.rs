@@ -16,11 +16,10 @@ use openraft_rt::{AsyncRuntime, Select2, Watch};
 use sim::SimRuntime;
 use sim::disk::SimDisk;
 
-use super::Takeover;
 use super::etcd_log::Ending;
 use super::running_etcd::{Cluster, RunningEtcd, TICK};
 use super::tail::Tail;
-use super::{LEASE_TTL_MIN, NEVER, take_over};
+use super::{LEASE_TTL_MIN, NEVER, Takeover, failed, require_voters, take_over};
 use crate::dice::Dice;
 use crate::run::operator::mistakes::{Checked, Trouble, require, write_all};
 use crate::run::shared::Shared;
@@ -50,6 +49,7 @@ impl Takeover {
         let disks: Vec<_> = order.iter().map(|member| self.new_disk("etcd", *member)).collect();
         let mounts = disks.iter().map(SimDisk::mount).collect();
         let file = tail.missing.as_ref().map_or(database.clone(), |it| it.database(ending.applied));
+        let voters = ending.voters.clone();
         let cluster = Shared::new(Cluster::new(ending, tail, mounts, self.dice.clone()));
         let (files, snapshot) =
             ([("db".to_owned(), database.clone())].into(), Bytes::from(database));
@@ -57,6 +57,8 @@ impl Takeover {
         for (place, (member, disk)) in order.iter().zip(&disks).enumerate() {
             let mount = Arc::new(disk.mount());
             write_all(&*mount, &files).expect("the disk has no fault");
+            let folders = Folders { snap: mount.clone(), wal: mount };
+            require_voters(*member, &folders, &voters)?;
             let (cluster, snapshot) = (cluster.clone(), snapshot.clone());
             let disk = self.new_disk("takeover", *member);
             movers.push(Mover {
@@ -69,7 +71,7 @@ impl Takeover {
                     disk: disk.clone(),
                     database: file.clone(),
                 },
-                folders: Folders { snap: mount.clone(), wal: mount },
+                folders,
                 disk,
                 delay: delay(&mut self.dice),
                 losses: (0..self.dice.below(3))
@@ -109,7 +111,7 @@ fn delay(dice: &mut Dice) -> Duration {
 impl Mover {
     async fn run(&mut self) -> Checked {
         SimRuntime::sleep(self.delay).await;
-        let mut index = None;
+        let (member, mut index) = (self.member, None);
         while self.etcd.is_running() {
             index = self.attempt().await?;
         }
@@ -119,14 +121,12 @@ impl Mover {
         let _interrupted = take_over(Arc::new(self.disk.mount()), self.folders.clone()).await;
         self.disk.power_loss_at(NEVER);
         let disk = Arc::new(self.disk.mount());
-        take_over(disk.clone(), self.folders.clone()).await.map_err(|error| self.failed(error))?;
+        take_over(disk.clone(), self.folders.clone()).await.map_err(|it| failed(member, &it))?;
         self.etcd.cluster.lock().note_move(self.etcd.place);
         let Some(index) = index else { return Ok(()) };
         let fits =
-            fits_database::<SimRuntime>(index, disk).await.map_err(|error| self.failed(error))?;
-        require(fits, || {
-            format!("member {} keeps an index that differs from its database", self.member)
-        })
+            fits_database::<SimRuntime>(index, disk).await.map_err(|it| failed(member, &it))?;
+        require(fits, || format!("member {member} keeps an index that differs from its database"))
     }
 
     async fn attempt(&mut self) -> Checked<Option<LoadedIndex>> {
@@ -148,13 +148,9 @@ impl Mover {
             Err(MoveError::LeftBehind) => self.etcd.kill().await.map_err(Trouble::Violation)?,
             Err(MoveError::Files(_)) if loss.is_some() || self.etcd.loses_power_after_kill() => {}
             Err(MoveError::Etcd(_)) if !is_whole => {}
-            Err(error) => return Err(self.failed(error)),
+            Err(error) => return Err(failed(self.member, &error)),
         }
         Ok(None)
-    }
-
-    fn failed(&self, error: impl std::fmt::Display) -> Trouble {
-        Trouble::Violation(format!("the live takeover of member {} fails: {error}", self.member))
     }
 }
 

@@ -9,6 +9,7 @@ mod missing_entry;
 mod running_etcd;
 mod tail;
 
+use std::fmt::Display;
 use std::sync::Arc;
 
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
@@ -172,13 +173,7 @@ impl Takeover {
             (Arc::new(self.new_disk("etcd", member).mount()), self.new_disk("takeover", member));
         write_all(&*etcd, &files.into_iter().collect()).expect("the disk has no fault");
         let folders = Folders { snap: etcd.clone(), wal: etcd };
-        let failed = |error| Trouble::Violation(format!("member {member}: {error}"));
-        let checked =
-            takeover::check::<SimRuntime>(&folders, LEASE_TTL_MIN, true).map_err(failed)?;
-        let found = checked.members.voters;
-        require(found == voters.iter().copied().collect(), || {
-            format!("member {member} finds the voters {found:x?} in etcd's files, not {voters:x?}")
-        })?;
+        require_voters(member, &folders, voters)?;
         let mut losses = self.dice.below(3);
         loop {
             scratch.power_loss_at(if losses > 0 {
@@ -189,7 +184,7 @@ impl Takeover {
             match take_over(Arc::new(scratch.mount()), folders.clone()).await {
                 Ok(()) => break,
                 Err(_) if losses > 0 => losses -= 1,
-                Err(error) => return Err(failed(error)),
+                Err(error) => return Err(failed(member, &error)),
             }
         }
         scratch.power_loss_at(NEVER);
@@ -198,16 +193,27 @@ impl Takeover {
 
     /// Copies the durable result of a takeover onto the member's disk.
     async fn adopt_files(&self, member: usize, scratch: &SimDisk, folders: Folders) -> Checked {
-        let failed = |error| Trouble::Violation(format!("member {member}: {error}"));
         scratch.power_loss();
         let has_changes = takeover::has_changes::<SimRuntime>(Arc::new(scratch.mount()), folders);
-        require(!has_changes.await.map_err(failed)?, || {
+        require(!has_changes.await.map_err(|error| failed(member, &error))?, || {
             format!("the takeover of member {member} cannot be undone before its first start")
         })?;
         let disk = self.members.host(member).disk().mount();
         write_all(&disk, &files_of(scratch)).expect("the disk has no fault");
         Ok(())
     }
+}
+
+fn failed(member: usize, error: &impl Display) -> Trouble {
+    Trouble::Violation(format!("the takeover of member {member} fails: {error}"))
+}
+
+fn require_voters(member: usize, etcd: &Folders, voters: &[u64]) -> Checked {
+    let checked = takeover::check::<SimRuntime>(etcd, LEASE_TTL_MIN, true);
+    let found = checked.map_err(|error| failed(member, &error))?.members.voters;
+    require(found == voters.iter().copied().collect(), || {
+        format!("member {member} finds the voters {found:x?} in etcd's files, not {voters:x?}")
+    })
 }
 
 /// The steps of the daemon's start on etcd's directory.

@@ -8,8 +8,7 @@ use prost_reflect::{DynamicMessage, Value};
 use serde_json::json;
 
 use super::Takeover;
-use super::calls::PATIENCE;
-use super::calls::{accepted, answer};
+use super::calls::{PATIENCE, accepted, answer};
 use super::etcd_log::change;
 use super::missing_entry::MissingEntry;
 use crate::run::operator::mistakes::{Checked, Trouble};
