@@ -19,6 +19,12 @@ fn refusal(text: &str) -> String {
     parsed.expect_err("the script is refused").to_string()
 }
 
+fn assert_refused(cases: &[(&str, &str)]) {
+    for (text, expected) in cases {
+        assert_eq!(refusal(text), *expected);
+    }
+}
+
 #[test]
 fn settings_are_read() {
     let plan =
@@ -184,13 +190,9 @@ fn misdirect_write_takes_an_optional_file_prefix() {
 
 #[test]
 fn values_of_a_burst_may_be_large() {
-    let plan = plan("max-request-bytes 65536\nat 1s burst 9\nat 2s burst 9 of 4096 bytes");
-    assert_eq!(plan.cluster.max_request_bytes, 65_536);
-    let bursts: Vec<&Action> = plan.steps.iter().map(|step| &step.action).collect();
-    assert_eq!(
-        bursts,
-        [&Action::Burst { puts: 9, bytes: 0 }, &Action::Burst { puts: 9, bytes: 4_096 }]
-    );
+    let text = "max-request-bytes 65536\nat 1s burst 9\nat 2s burst 9 of 4096 bytes";
+    assert_eq!(plan(text).cluster.max_request_bytes, 65_536);
+    assert_eq!(actions(text), [0, 4_096].map(|bytes| Action::Burst { puts: 9, bytes }));
 }
 
 #[test]
@@ -208,7 +210,7 @@ fn a_minimum_count_names_its_counter() {
 
 #[test]
 fn errors_name_the_line_and_the_word() {
-    let cases = [
+    assert_refused(&[
         ("frobnicate", "line 2: `frobnicate` is neither a setting nor a step"),
         ("\nmembers many", "line 3: `many` is not a number"),
         ("members 0", "line 2: 0 is not between 1 and 9"),
@@ -250,15 +252,12 @@ fn errors_name_the_line_and_the_word() {
         ("at 1s lose 1 - 2 0 percent for 1s", "line 2: 0 is not between 1 and 100"),
         ("check luck >= 1", "line 2: `luck` is not counted"),
         ("check acks > 1", "line 2: expected `>=`, found `>`"),
-    ];
-    for (text, expected) in cases {
-        assert_eq!(refusal(text), expected);
-    }
+    ]);
 }
 
 #[test]
 fn invalid_cluster_settings_are_refused() {
-    let cases = [
+    assert_refused(&[
         (
             "election-timeout 0s",
             "line 2: an election timeout of 0s is less than 5 heartbeats of 100ms",
@@ -275,16 +274,13 @@ fn invalid_cluster_settings_are_refused() {
         ("heartbeat 0s", "line 2: 0s is less than 1ms"),
         ("pace 0s", "line 2: 0s is less than 1ms"),
         ("snapshot-count 0", "line 2: 0 is not between 1 and 1000000000"),
-    ];
-    for (text, expected) in cases {
-        assert_eq!(refusal(text), expected);
-    }
+    ]);
     assert_eq!(plan("heartbeat 200ms").cluster.heartbeat, Duration::from_millis(200));
 }
 
 #[test]
 fn out_of_range_durations_and_counts_are_refused() {
-    let cases = [
+    assert_refused(&[
         ("duration 999999999s", "line 2: `999999999s` is more than 3600s"),
         ("duration 0s", "line 2: 0s is less than 1ms"),
         ("at 1s pause any for 99999m", "line 2: `99999m` is more than 3600s"),
@@ -294,22 +290,16 @@ fn out_of_range_durations_and_counts_are_refused() {
             "at 1s heal\nat 2s..6s heal\nduration 5s",
             "line 3: this step at 6s is later than the duration of 5s",
         ),
-    ];
-    for (text, expected) in cases {
-        assert_eq!(refusal(text), expected);
-    }
+    ]);
 }
 
 #[test]
 fn a_setting_is_given_once() {
-    let cases = [
+    assert_refused(&[
         ("members 3\nmembers 3", "line 3: `members` is set in line 2 already"),
         ("workload reads\n\nmix put 1", "line 4: `workload` or `mix` is set in line 2 already"),
         ("duration 5s\nduration 6s", "line 3: `duration` is set in line 2 already"),
-    ];
-    for (text, expected) in cases {
-        assert_eq!(refusal(text), expected);
-    }
+    ]);
 }
 
 #[test]
@@ -342,17 +332,14 @@ fn speeds_apply_to_everybody_or_to_some_members() {
     assert_eq!(speeds.bandwidth, Some(20_000));
     assert!(speeds.slow_members.iter().eq(&[2, 4]));
     assert_eq!(parse("test", &plan.to_string()), Ok(plan));
-    let cases = [
+    assert_refused(&[
         ("fsync 9ms..8ms", "line 2: `9ms..8ms` ends before it begins"),
         ("fsync fast", "line 2: `fast` is not a duration such as 300ms, 2s or 1m"),
         ("bandwidth 20000", "line 2: expected `bytes` at the end of the line"),
         ("fsync 1ms\nslow-members 4", "line 3: there is no member 4 of 3"),
         ("slow-members 2", "line 2: `slow-members` needs `round-trip`, `fsync` or `bandwidth`"),
         ("round-trip 1s", "line 2: a round trip of 1s is not below the election timeout of 1s"),
-    ];
-    for (text, expected) in cases {
-        assert_eq!(refusal(text), expected);
-    }
+    ]);
 }
 
 #[test]
@@ -382,13 +369,11 @@ fn a_typo_in_any_place_gets_a_suggestion() {
         ("at 1s partition minorty leader", "minority"),
         ("at 1s fail-disk 1 snyc", "sync"),
         ("at 1s check serves thruogh 1 within 1s", "through"),
+        ("at 1s await elction as winner within 1s", "election"),
         ("workload mixd", "mixed"),
     ] {
-        assert!(
-            refusal(line).ends_with(&format!("; did you mean `{meant}`?")),
-            "{}",
-            refusal(line)
-        );
+        let error = refusal(line);
+        assert!(error.ends_with(&format!("; did you mean `{meant}`?")), "{error}");
     }
 }
 

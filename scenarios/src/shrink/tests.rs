@@ -7,6 +7,10 @@ use super::*;
 
 const FAILURE: Failure = Failure { noticed: Duration::from_secs(7), operations: 5 };
 
+fn plan(lines: &str) -> Plan {
+    parse("test", &format!("# A test.\n{lines}")).unwrap()
+}
+
 fn original() -> Case {
     let script = "# A test.\nmembers 5\nfsync 9ms\nclients 8\npace 5ms\nduration 20s\n\
                   at 1s remember any as old\nat 2s pause old for 1s\nat 3s..4s kill 5\n\
@@ -51,17 +55,15 @@ fn lists_and_exceptions_are_renumbered() {
 
 #[test]
 fn a_check_keeps_its_time_range() {
-    let script = "# A test.\nduration 9s\nat 1s..3s heal\nat 4s..5s check serves within 1s";
-    let case = Case { plan: parse("test", script).unwrap(), ..original() };
+    let script = "duration 9s\nat 1s..3s heal\nat 4s..5s check serves within 1s";
+    let case = Case { plan: plan(script), ..original() };
     let plans = FINE.iter().flat_map(|reduction| reduction(&case));
     assert!(plans.flat_map(|plan| plan.steps).all(|step| step.at.start() < step.at.end()));
 }
 
 #[test]
 fn a_check_keeps_the_size_of_a_burst() {
-    let plan = |puts: u32, check: &str| {
-        parse("test", &format!("# A test.\nduration 9s\nat 1s burst {puts}\n{check}")).unwrap()
-    };
+    let plan = |puts: u32, check: &str| plan(&format!("duration 9s\nat 1s burst {puts}\n{check}"));
     let check = "at 8s check serves within 95ms";
     assert!(is_fair(&plan(40, check), &plan(40, check)));
     assert!(!is_fair(&plan(1, check), &plan(40, check)));
@@ -70,7 +72,6 @@ fn a_check_keeps_the_size_of_a_burst() {
 
 #[test]
 fn slow_machines_keep_their_timeout_and_their_number() {
-    let plan = |settings: &str| parse("test", &format!("# A test.\n{settings}")).unwrap();
     let slow = plan("election-timeout 20s\nfsync 2s\nslow-members 1");
     assert!(!is_fair(&plan("fsync 2s\nslow-members 1"), &slow));
     assert!(!is_fair(&plan("election-timeout 20s\nfsync 2s"), &slow));
@@ -147,8 +148,8 @@ fn a_run_with_many_faults_gives_way_to_the_first_one_with_few() {
 
 #[test]
 fn a_step_sends_fewer_requests() {
-    let script = "# A test.\nduration 9s\nat 1s send 100 writes through 1";
-    let case = Case { plan: parse("test", script).unwrap(), ..original() };
+    let script = "duration 9s\nat 1s send 100 writes through 1";
+    let case = Case { plan: plan(script), ..original() };
     let reproduce = |plan: &Plan, _: u64| has(plan, "send").then_some(FAILURE);
     let search = Search { jobs: 1, reproduce: &reproduce, is_over: &|| false, found: &|_| () };
     assert_eq!(steps(&search.shrink(case).plan), ["at 100ms send 1 writes through 1"]);
@@ -176,7 +177,6 @@ fn a_large_case_keeps_only_its_necessary_requests() {
 fn only_the_necessary_settings_and_actors_remain() {
     let settings = "snapshot-count 7\nself-repair yes\ntls yes\nfsync 9ms\nround-trip 20ms\n\
                     actors monitor callers export settings undo";
-    let plan = |settings: &str| parse("test", &format!("# A test.\n{settings}")).unwrap();
     let least = plan("members 1\nfsync 9ms\nactors monitor export undo").cluster;
     let reproduce = |plan: &Plan, _: u64| {
         let has_actors = least.actors().all(|actor| plan.cluster.has(actor));

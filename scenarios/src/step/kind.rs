@@ -139,16 +139,7 @@ mod tests {
 
     #[test]
     fn every_kind_has_its_own_name() {
-        let all: Vec<StepKind> = MachineFaultKind::ALL
-            .iter()
-            .copied()
-            .map(StepKind::Machine)
-            .chain(LinkFaultKind::ALL.iter().copied().map(StepKind::Link))
-            .chain(MembershipChangeKind::ALL.iter().copied().map(StepKind::Membership))
-            .chain(Maintenance::ALL.iter().copied().map(StepKind::Upkeep))
-            .chain(OtherKind::ALL.iter().copied().map(StepKind::Other))
-            .chain(AccidentKind::ALL.iter().copied().map(StepKind::Accident))
-            .collect();
+        let all: Vec<StepKind> = StepKind::all().collect();
         assert!(all.iter().all(|kind| StepKind::of(kind.name()) == Some(*kind)), "{all:?}");
         assert_eq!(all.iter().collect::<BTreeSet<_>>().len(), all.len());
     }

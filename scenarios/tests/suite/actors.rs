@@ -7,10 +7,10 @@ use scenarios::run::{Options, judge, simulate};
 use scenarios::script::parse;
 use sim_allocator as _;
 
+use crate::support::plan_of;
+
 fn plan(settings: &str) -> Plan {
-    let script =
-        format!("# A test.\nclients 1\npace 200ms\nduration 3s\nquick-end yes\n{settings}\n");
-    parse("test", &script).expect("the script is valid")
+    plan_of(&format!("clients 1\npace 200ms\nduration 3s\nquick-end yes\n{settings}\n"))
 }
 
 #[test]

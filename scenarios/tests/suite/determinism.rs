@@ -1,12 +1,11 @@
 //! Tests determinism with TLS and discovery.
 
 use reports::Verdict;
-use scenarios::library;
+use scenarios::campaign::find;
 use scenarios::run::{Options, judge, simulate};
 
 fn repeats(name: &str) {
-    let plans = library::all().expect("the scripts are valid");
-    let plan = plans.iter().find(|plan| plan.name == name).expect("the script exists");
+    let plan = &find(name).expect("the script exists").plan(7);
     let options = Options { is_recorded: true, ..Options::default() };
     let [first, second] = [(); 2].map(|()| simulate(plan, 7, &options));
     let judged = judge(plan, &first);

@@ -4,18 +4,16 @@
 use jepsen_like::history::Event;
 use jepsen_like::observation::Fact;
 use reports::Verdict;
-use scenarios::run::{Options, judge, simulate};
-use scenarios::script::parse;
+use scenarios::run::judge;
+
+use crate::support::{plan_of, run_plan};
 
 /// Runs a cluster without faults and with one client. Returns how many read indexes the followers received, and how
 /// many quorum checks the leader made for these reads.
 fn rounds(members: usize) -> (usize, usize) {
-    let script = format!(
-        "# A test.\nmembers {members}\nmix put 10 range 90 delete 0 txn 0 cas 0 compact 0\nclients 1\npace 5ms\n\
-         duration 8s\n"
-    );
-    let plan = parse("reads", &script).unwrap_or_else(|error| panic!("{error}"));
-    let ran = simulate(&plan, 7, &Options::default());
+    let mix = "put 10 range 90 delete 0 txn 0 cas 0 compact 0";
+    let plan = plan_of(&format!("members {members}\nmix {mix}\nclients 1\npace 5ms\nduration 8s"));
+    let ran = run_plan(&plan, 7);
     assert_eq!(judge(&plan, &ran).verdict, Verdict::Pass);
     let (mut asking, mut answered, mut confirmed) = (false, 0, 0);
     for event in &ran.history.events {

@@ -12,13 +12,8 @@ use jepsen_like::observation::Fact;
 use reports::{Run, Verdict};
 use scenarios::campaign::{Details, Planner, run_one};
 use scenarios::plan::{Counter, MinimumCount, Plan};
-use scenarios::run::{Options, simulate};
-use scenarios::script::parse;
 
-fn plan(script: &str) -> Plan {
-    parse("self-test", &format!("# A self-test.\n{script}"))
-        .unwrap_or_else(|error| panic!("{error}"))
-}
+use crate::support::{plan_of, run_plan};
 
 fn run(plan: Plan) -> Run {
     run_one(&Planner::Script(plan), 7, &Details::default())
@@ -37,7 +32,7 @@ const QUIET: &str = "members 3\nclients 2\nduration 3s\nat 1s pause follower for
 #[test]
 fn h1_a_run_that_must_fail_fails() {
     let canary = "members 3\nduration 4s\nat 1s kill all\nat 1100ms check serves within 1s\n";
-    let run = run(plan(canary));
+    let run = run(plan_of(canary));
     assert_eq!(run.verdict, Verdict::Violation, "{:?}", found(&run));
     assert!(found(&run).iter().any(|(checker, _)| *checker == "availability"), "{:?}", found(&run));
     assert_eq!(run.verdict.exit_code(), 1);
@@ -46,7 +41,8 @@ fn h1_a_run_that_must_fail_fails() {
 
 #[test]
 fn check_serves_fails_if_it_selects_no_member() {
-    let run = run(plan("members 3\nduration 4s\nat 2s check serves through learner within 1s\n"));
+    let run =
+        run(plan_of("members 3\nduration 4s\nat 2s check serves through learner within 1s\n"));
     assert_eq!(run.verdict, Verdict::Violation, "{:?}", found(&run));
     let [(checker, message)] = found(&run)[..] else { panic!("{:?}", found(&run)) };
     assert_eq!(checker, "availability");
@@ -59,7 +55,7 @@ fn check_serves_needs_an_acknowledgement_before_its_deadline() {
         let script = format!(
             "members 3\nclients 1\nduration 2s\nat 1s {fault}\nat 1s check serves within 200ms"
         );
-        simulate(&plan(&script), 7, &Options::default()).findings.is_empty()
+        run_plan(&plan_of(&script), 7).findings.is_empty()
     };
     assert!(!serves("clog all - clients for 300ms"));
     assert!(serves("cut 1 from clients"), "the other members serve in time");
@@ -67,13 +63,13 @@ fn check_serves_needs_an_acknowledgement_before_its_deadline() {
 
 #[test]
 fn a_run_with_a_harmless_fault_passes() {
-    let run = run(plan(QUIET));
+    let run = run(plan_of(QUIET));
     assert_eq!(run.verdict, Verdict::Pass, "{:?}", found(&run));
 }
 
 #[test]
 fn h4_a_run_below_a_minimum_count_is_inconclusive() {
-    let mut plan = plan(QUIET);
+    let mut plan = plan_of(QUIET);
     plan.floors.push(MinimumCount { counter: Counter::Crashes, at_least: 1 });
     let run = run(plan);
     assert_eq!(run.verdict, Verdict::Inconclusive, "{:?}", found(&run));
@@ -84,7 +80,7 @@ fn h4_a_run_below_a_minimum_count_is_inconclusive() {
 #[test]
 fn h5_a_fault_that_affects_no_member_is_inconclusive() {
     // The cluster has no learner, so `kill learner` affects no member.
-    let run = run(plan(&format!("{QUIET}at 2s kill learner\n")));
+    let run = run(plan_of(&format!("{QUIET}at 2s kill learner\n")));
     assert_eq!(run.verdict, Verdict::Inconclusive, "{:?}", found(&run));
     assert!(found(&run)[0].1.contains("`kill` had no effect"), "{:?}", found(&run));
 }
@@ -94,7 +90,7 @@ fn a_fault_for_a_replaced_member_does_not_hit_its_replacement() {
     // Member 2's replacement reuses its machine, so `fill-disk 2` must not hit the replacement.
     let script = "members 3\nclients 2\nduration 12s\nat 1s lose-disk 2\nat 2s replace-member 2\n\
                   at 8s fill-disk 2 for 2s\nat 8s burst 50\n";
-    let run = run(plan(script));
+    let run = run(plan_of(script));
     let found = found(&run);
     assert_eq!(run.verdict, Verdict::Inconclusive, "{found:?}");
     assert!(found.iter().all(|(_, message)| message.contains("fill-disk")), "{found:?}");
@@ -102,11 +98,7 @@ fn a_fault_for_a_replaced_member_does_not_hit_its_replacement() {
 
 #[test]
 fn the_history_records_the_stop_of_a_removed_member() {
-    let ran = simulate(
-        &plan("members 3\nclients 1\nduration 8s\nat 1s remove-member 2\n"),
-        1,
-        &Options::default(),
-    );
+    let ran = run_plan(&plan_of("members 3\nclients 1\nduration 8s\nat 1s remove-member 2\n"), 1);
     assert!(ran.faults.iter().all(|fault| fault.ended().is_none()), "{:?}", ran.faults);
     let stopped = ran.history.events.iter().filter_map(|event| match event {
         Event::Observed(seen) if seen.fact == Fact::Stopped => Some(seen.member),
@@ -122,12 +114,12 @@ fn no_disk_is_damaged_while_the_membership_is_changed() {
     let script =
         "members 5\nsnapshot-count 20\nclients 2\nduration 8s\nat 1s kill 4\nat 1s kill 5\n";
     let damage = "at 5s flip-bit 1 files state\nat 6s restart all\n";
-    let spared = run(plan(&format!("{script}at 2s remove-member 3\n{damage}")));
+    let spared = run(plan_of(&format!("{script}at 2s remove-member 3\n{damage}")));
     let is_spared = |run: &Run| {
         found(run).iter().any(|(_, message)| message.contains("`flip-bit` had no effect"))
     };
     assert!(is_spared(&spared), "{:?}", found(&spared));
-    let damaged = run(plan(&format!("{script}{damage}")));
+    let damaged = run(plan_of(&format!("{script}{damage}")));
     assert!(!is_spared(&damaged), "{:?}", found(&damaged));
 }
 
@@ -136,7 +128,7 @@ fn no_disk_is_damaged_while_the_membership_is_changed() {
 #[test]
 fn a_restarted_member_reports_its_membership() {
     let script = "members 3\nduration 4s\nat 1s power-loss all\nat 1500ms restart all\n";
-    let ran = simulate(&plan(script), 7, &Options::default());
+    let ran = run_plan(&plan_of(script), 7);
     let mut starts = BTreeMap::new();
     let mut told = BTreeMap::new();
     for event in &ran.history.events {

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use jepsen_like::checker::check_beginning;
 use jepsen_like::history::{Event, History};
+use scenarios::campaign::find;
 use scenarios::plan::Plan;
 use scenarios::run::{Options, checker_options, judge, simulate};
-use scenarios::{library, swarm};
+use scenarios::swarm;
 
 /// The number of history prefixes that are checked for each run.
 const CUTS: usize = 60;
@@ -32,9 +33,7 @@ fn history_prefixes_of_scripted_runs_pass() {
         "elections-under-partitions",
         "no-space",
     ] {
-        let all = library::all().expect("all scripts are well-formed");
-        let plan = all.iter().find(|plan| plan.name == name);
-        beginnings_pass(plan.unwrap_or_else(|| panic!("{name} is gone")), 3);
+        beginnings_pass(&find(name).expect(name).plan(3), 3);
     }
 }
 
@@ -47,8 +46,7 @@ fn history_prefixes_of_random_runs_pass() {
 
 #[test]
 fn a_wrong_answer_ends_a_run_early() {
-    let all = library::all().expect("all scripts are well-formed");
-    let plan = all.iter().find(|plan| plan.name == "slow-disks").expect("it is there");
+    let plan = &find("slow-disks").expect("it is there").plan(3);
     let falsified_from = Duration::from_secs(3);
     let options = Options { falsified_from: Some(falsified_from), ..Options::default() };
     let ran = simulate(plan, 3, &options);

@@ -6,6 +6,8 @@ use scenarios::campaign::find;
 use scenarios::panics::Slot;
 use scenarios::run::{Options, inspect, simulate};
 
+use crate::support::plan_of;
+
 #[test]
 fn inspection_does_not_change_earlier_events() {
     let plan = find("power-loss-all").expect("it is in the library").plan(3);
@@ -59,9 +61,7 @@ fn a_late_moment_of_a_random_run_belongs_to_the_same_run() {
 
 #[test]
 fn actors_take_the_same_course_in_an_inspection() {
-    let script =
-        "# A test.\nclients 1\npace 200ms\nduration 1s\nquick-end yes\nactors callers undo\n";
-    let plan = scenarios::script::parse("test", script).expect("the script is valid");
+    let plan = plan_of("clients 1\npace 200ms\nduration 1s\nquick-end yes\nactors callers undo\n");
     let options = Options { is_recorded: true, ..Options::default() };
     let whole = simulate(&plan, 1, &options).recording.events;
     let found = inspect(&plan, 1, Duration::from_secs(600), Some(1), &Slot::default());

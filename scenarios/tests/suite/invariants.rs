@@ -7,13 +7,13 @@ use std::sync::OnceLock;
 use jepsen_like::checker::{Verdict, raft};
 use jepsen_like::history::{Event, History, MemberId};
 use jepsen_like::observation::{Fact, LogId, Observation, Role, Vote};
-use scenarios::run::{Options, judge, simulate};
-use scenarios::script::parse;
+use scenarios::run::judge;
+
+use crate::support::{plan_of, run_plan};
 
 /// A follower misses more entries than the log keeps, a leader is isolated, all members restart after a power loss, and
 /// the membership changes.
 const SCRIPT: &str = "\
-# A self-test.
 members 3
 snapshot-count 20
 clients 3
@@ -32,10 +32,7 @@ at 9s remove-member follower
 
 fn history() -> &'static History {
     static HISTORY: OnceLock<History> = OnceLock::new();
-    HISTORY.get_or_init(|| {
-        let plan = parse("self-test", SCRIPT).unwrap_or_else(|error| panic!("{error}"));
-        simulate(&plan, 7, &Options::default()).history
-    })
+    HISTORY.get_or_init(|| run_plan(&plan_of(SCRIPT), 7).history)
 }
 
 fn facts() -> impl DoubleEndedIterator<Item = (usize, MemberId, &'static Fact)> {
@@ -168,21 +165,16 @@ fn an_index_out_of_order_is_noticed_in_a_run() {
 
 #[test]
 fn a_snapshot_out_of_order_is_noticed_in_a_run() {
-    let (at, _, fact) = last(|fact| matches!(fact, Fact::Snapshot { installed: false, .. }));
+    let is_built = |fact: &Fact| matches!(fact, Fact::Snapshot { installed: false, .. });
+    let (at, _, fact) = last(is_built);
     let Fact::Snapshot { last: end, .. } = fact.clone() else { unreachable!() };
     let older = Fact::Snapshot { last: before(end, 1), installed: false };
     assert_eq!(broken(at, vec![fact, older]), "MONOTONIC_SNAPSHOT");
     // Falsifies the first snapshot instead of the last. The checker detects this violation only when the member applies
     // another entry, which may not happen after the last snapshot.
-    let (at, _) = first_build();
+    let (at, ..) = facts().find(|(_, _, fact)| is_built(fact)).expect("one is built");
     let newer = Fact::Snapshot { last: behind(end, 1_000), installed: false };
     assert_eq!(broken(at, vec![newer]), "STATE_ORDERING");
-}
-
-fn first_build() -> (usize, Fact) {
-    let is_built = |fact: &Fact| matches!(fact, Fact::Snapshot { installed: false, .. });
-    let (at, _, fact) = facts().find(|(_, _, fact)| is_built(fact)).expect("one is built");
-    (at, fact.clone())
 }
 
 #[test]
@@ -223,8 +215,8 @@ fn bytes_that_are_not_durable_are_noticed_in_a_run() {
 
 #[test]
 fn a_run_that_a_panic_cuts_off_keeps_its_violation_of_raft() {
-    let plan = parse("quiet", "# A self-test.\nduration 1s\nquick-end yes").unwrap();
-    let mut ran = simulate(&plan, 7, &Options::default());
+    let plan = plan_of("duration 1s\nquick-end yes");
+    let mut ran = run_plan(&plan, 7);
     ran.is_cut_off = true;
     assert_eq!(judge(&plan, &ran).findings, []);
     let time = ran.history.events.last().unwrap().time();

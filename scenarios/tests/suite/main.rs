@@ -22,4 +22,5 @@ mod selections;
 mod slow_failover;
 mod snapshot_on_full_disk;
 mod step_counts;
+mod support;
 mod triggers;

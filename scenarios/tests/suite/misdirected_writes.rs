@@ -5,16 +5,16 @@ use jepsen_like::observation::Fact;
 use reports::Verdict;
 use scenarios::campaign::{Details, Planner, run_one};
 use scenarios::plan::Plan;
-use scenarios::run::{Options, Ran, simulate};
-use scenarios::script::parse;
+use scenarios::run::Ran;
+
+use crate::support::{plan_of, run_plan};
 
 /// Builds a plan that names a follower "hit", executes the given script lines, and then restarts that follower.
 fn plan(hit: &str) -> Plan {
-    let script = format!(
-        "# A test.\nmembers 3\nsnapshot-count 5000\nworkload writes\nclients 3\nduration 6s\n\
+    plan_of(&format!(
+        "members 3\nsnapshot-count 5000\nworkload writes\nclients 3\nduration 6s\n\
          at 1s remember follower as hit\n{hit}at 2s burst 40\nat 3s kill hit\nat 4s restart hit\n"
-    );
-    parse("astray", &script).unwrap_or_else(|error| panic!("{error}"))
+    ))
 }
 
 /// Counts the successful starts of members. A member that finds damage in its database or log does not start.
@@ -25,11 +25,10 @@ fn starts(ran: &Ran) -> usize {
 
 #[test]
 fn a_log_with_a_hole_is_refused() {
-    let well = simulate(&plan(""), 7, &Options::default());
+    let well = run_plan(&plan(""), 7);
     assert_eq!((well.counts.stops, starts(&well)), (0, 4), "an undamaged member restarts");
     for seed in [7, 8] {
-        let ran =
-            simulate(&plan("at 1s misdirect-write hit files wal\n"), seed, &Options::default());
+        let ran = run_plan(&plan("at 1s misdirect-write hit files wal\n"), seed);
         assert_eq!(ran.struck.get("misdirect-write"), Some(&1), "{:?}", ran.spared);
         assert!(ran.counts.stops >= 1, "no member detected the damage");
         assert_eq!((starts(&ran), ran.left_down), (3, 0), "the damaged member must not start");
@@ -62,7 +61,7 @@ fn a_misdirection_that_hits_no_write_is_inconclusive() {
 #[test]
 fn no_more_members_are_hit_than_a_quorum_can_spare() {
     let hits = "at 1s misdirect-write hit files wal\nat 1s misdirect-write leader files wal\n";
-    let ran = simulate(&plan(hits), 7, &Options::default());
+    let ran = run_plan(&plan(hits), 7);
     assert_eq!(ran.struck.get("misdirect-write"), Some(&1));
     let reasons = &ran.spared["misdirect-write"];
     assert!(reasons.keys().all(|reason| reason.starts_with("the quorum may need")), "{reasons:?}");

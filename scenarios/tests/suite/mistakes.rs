@@ -2,16 +2,16 @@
 
 use reports::Verdict;
 use scenarios::plan::Mistake;
-use scenarios::run::{Options, judge, simulate};
-use scenarios::script::parse;
+use scenarios::run::judge;
+
+use crate::support::{plan_of, run_plan};
 
 fn verdict(mistake: Mistake, cluster: &str) -> (Verdict, Vec<reports::Finding>) {
     let name = mistake.name();
-    let script = format!(
-        "# A test.\nclients 1\npace 200ms\nduration 3s\nquick-end yes\nmistake {name}\n{cluster}"
-    );
-    let plan = parse("test", &script).expect("the script is valid");
-    let judged = judge(&plan, &simulate(&plan, 1, &Options::default()));
+    let plan = plan_of(&format!(
+        "clients 1\npace 200ms\nduration 3s\nquick-end yes\nmistake {name}\n{cluster}"
+    ));
+    let judged = judge(&plan, &run_plan(&plan, 1));
     (judged.verdict, judged.findings)
 }
 

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use scenarios::run::{Options, Outage, Ran, simulate};
-use scenarios::script::parse;
+use scenarios::run::{Outage, Ran};
+
+use crate::support::{plan_of, run_plan};
 
 fn ran(seed: u64, lines: &str) -> Ran {
-    let plan = parse("test", &format!("# A test.\nclients 1\nwatchers 0\npace 500ms\n{lines}"));
-    simulate(&plan.expect("the script is valid"), seed, &Options::default())
+    run_plan(&plan_of(&format!("clients 1\nwatchers 0\npace 500ms\n{lines}")), seed)
 }
 
 fn paused(seed: u64, selections: &[&str]) -> BTreeSet<usize> {

@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use scenarios::plan::Plan;
-use scenarios::run::{Options, Place, Ran, judge, simulate};
-use scenarios::script::parse;
+use scenarios::run::{Place, Ran, judge};
+
+use crate::support::{plan_of, run_plan};
 
 fn plan(steps: &str) -> Plan {
-    let text = format!("# A test.\nmembers 3\nclients 3\nduration 4s\n{steps}\n");
-    parse("test", &text).unwrap_or_else(|error| panic!("{error}"))
+    plan_of(&format!("members 3\nclients 3\nduration 4s\n{steps}\n"))
 }
 
 fn ran(steps: &str) -> Ran {
-    simulate(&plan(steps), 7, &Options::default())
+    run_plan(&plan(steps), 7)
 }
 
 #[test]
@@ -89,8 +89,7 @@ fn a_partition_does_nothing_if_it_matches_no_member() {
 
 #[test]
 fn a_partition_of_a_single_member_does_nothing() {
-    let plan = parse("test", "# A test.\nmembers 1\nduration 2s\nat 1s partition minority 1");
-    let ran = simulate(&plan.expect("it is a script"), 7, &Options::default());
+    let ran = run_plan(&plan_of("members 1\nduration 2s\nat 1s partition minority 1"), 7);
     assert_eq!(ran.spared["partition"]["the partition separated no members"], 1);
 }
 

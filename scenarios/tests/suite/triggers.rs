@@ -5,13 +5,13 @@ use std::time::Duration;
 use jepsen_like::history::Event;
 use jepsen_like::observation::{Fact, Role};
 use reports::Verdict;
-use scenarios::run::{Options, Ran, judge, simulate};
-use scenarios::script::parse;
+use scenarios::run::{Ran, judge};
+
+use crate::support::{plan_of, run_plan};
 
 fn run(steps: &str) -> (Ran, Verdict) {
-    let script = format!("# A test.\nclients 1\nwatchers 0\nduration 3s\n{steps}");
-    let plan = parse("test", &script).expect("the script is valid");
-    let ran = simulate(&plan, 1, &Options::default());
+    let plan = plan_of(&format!("clients 1\nwatchers 0\nduration 3s\n{steps}"));
+    let ran = run_plan(&plan, 1);
     let verdict = judge(&plan, &ran).verdict;
     (ran, verdict)
 }
@@ -39,11 +39,4 @@ fn an_event_that_does_not_happen_makes_the_run_inconclusive() {
     let (ran, verdict) =
         run("at 1s remember any as hit\nat 1s await election as hit within 1s\nat 1s kill hit");
     assert_eq!((verdict, ran.counts.crashes), (Verdict::Inconclusive, 0));
-}
-
-#[test]
-fn a_misspelt_event_gets_a_suggestion() {
-    let parsed = parse("test", "# A test.\nat 1s await elction as winner within 1s");
-    let error = parsed.expect_err("there is no such event").to_string();
-    assert!(error.contains("did you mean `election`"), "{error}");
 }
