@@ -183,6 +183,10 @@ impl ClusterPlan {
 }
 
 impl Plan {
+    fn has_step(&self, is_meant: impl Fn(&Action) -> bool) -> bool {
+        self.steps.iter().any(|step| is_meant(&step.action))
+    }
+
     /// Whether clients in the run use leases.
     pub fn has_leases(&self) -> bool {
         let Workload { holders, lockers, electors, .. } = self.workload;
@@ -196,12 +200,8 @@ impl Plan {
     }
 
     pub(crate) fn moves_clocks(&self) -> bool {
-        self.steps.iter().any(|step| {
-            matches!(
-                step.action,
-                Action::Machine(_, MachineFault::Drift { .. } | MachineFault::StepClock { .. })
-            )
-        })
+        use MachineFault::{Drift, StepClock};
+        self.has_step(|it| matches!(it, Action::Machine(_, Drift { .. } | StepClock { .. })))
     }
 
     pub(crate) fn accidents(&self) -> impl Iterator<Item = &Accident> {
@@ -217,11 +217,11 @@ impl Plan {
     }
 
     pub fn changes_membership(&self) -> bool {
-        self.steps.iter().any(|step| matches!(step.action, Action::Membership(_)))
+        self.has_step(|it| matches!(it, Action::Membership(_)))
     }
 
     pub(crate) fn may_lack_space(&self) -> bool {
-        let fills = self.steps.iter().any(|step| matches!(step.action, Action::Fill(_)));
+        let fills = self.has_step(|it| matches!(it, Action::Fill(_)));
         self.cluster.quota > 0 && fills
     }
 
@@ -232,21 +232,15 @@ impl Plan {
     }
 
     pub(crate) fn fills_disk(&self) -> bool {
-        self.steps
-            .iter()
-            .any(|step| matches!(step.action, Action::Machine(_, MachineFault::FillDisk { .. })))
+        self.has_step(|it| matches!(it, Action::Machine(_, MachineFault::FillDisk { .. })))
     }
 
     pub(crate) fn raises_corrupt(&self) -> bool {
-        self.steps
-            .iter()
-            .any(|step| matches!(step.action, Action::Upkeep(_, Maintenance::RaiseCorrupt)))
+        self.has_step(|it| matches!(it, Action::Upkeep(_, Maintenance::RaiseCorrupt)))
     }
 
     pub fn defragments(&self) -> bool {
-        self.steps
-            .iter()
-            .any(|step| matches!(step.action, Action::Upkeep(_, Maintenance::Defragment)))
+        self.has_step(|it| matches!(it, Action::Upkeep(_, Maintenance::Defragment)))
             || self.has_callers()
     }
 

@@ -240,35 +240,15 @@ fn verdict(campaign: &Campaign) -> Verdict {
 
 #[cfg(test)]
 mod tests {
-    use reports::{Counts, MinimumCount};
+    use reports::MinimumCount;
 
     use super::*;
     use crate::plan::Counter;
 
     fn campaign(verdicts: &[(Verdict, usize)], floors: Vec<MinimumCount>) -> Campaign {
-        let run = |verdict| Run {
-            seed: 0,
-            verdict,
-            counts: Counts::default(),
-            simulated_us: 1,
-            wall_us: 1,
-            digest: String::new(),
-            replay: String::new(),
-            findings: Vec::new(),
-            struck: Default::default(),
-            reached: Default::default(),
-            spared: Default::default(),
-            repeats: None,
-            ledger: None,
-            story: None,
-        };
+        let run = |verdict| Run { verdict, simulated_us: 1, wall_us: 1, ..Run::default() };
         let runs = verdicts.iter().flat_map(|(verdict, count)| (0..*count).map(|_| run(*verdict)));
         Campaign {
-            coverage: Vec::new(),
-            title: String::new(),
-            command: String::new(),
-            commit: None,
-            program: None,
             verdict: Verdict::Pass,
             wall_us: 1,
             jobs: 1,
@@ -278,6 +258,7 @@ mod tests {
                 about: String::new(),
                 runs: runs.collect(),
             }],
+            ..Campaign::default()
         }
     }
 

@@ -103,22 +103,8 @@ mod tests {
     }
 
     fn failed(seed: u64) -> Run {
-        Run {
-            seed,
-            verdict: Verdict::Violation,
-            counts: Default::default(),
-            simulated_us: 1,
-            wall_us: 1,
-            digest: String::new(),
-            replay: String::new(),
-            findings: Vec::new(),
-            struck: BTreeMap::new(),
-            reached: BTreeMap::new(),
-            spared: BTreeMap::new(),
-            repeats: None,
-            ledger: None,
-            story: Some(Diagnostics::default()),
-        }
+        let (verdict, story) = (Verdict::Violation, Some(Diagnostics::default()));
+        Run { seed, verdict, simulated_us: 1, wall_us: 1, story, ..Run::default() }
     }
 
     #[test]

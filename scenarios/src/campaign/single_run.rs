@@ -202,22 +202,13 @@ fn panicked(plan: &Plan, seed: u64, slot: &Slot) -> Run {
     Run {
         seed,
         verdict,
-        counts: Counts::default(),
-        simulated_us: 0,
-        wall_us: 0,
-        digest: String::new(),
-        replay: String::new(),
         findings: vec![Finding::new(checker, message)],
-        struck: BTreeMap::new(),
-        reached: BTreeMap::new(),
-        spared: BTreeMap::new(),
-        repeats: None,
-        ledger: None,
         story: Some(Diagnostics {
             script: plan.to_string(),
             profile: Some(profile().to_owned()),
             ..Diagnostics::default()
         }),
+        ..Run::default()
     }
 }
 

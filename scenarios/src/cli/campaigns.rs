@@ -1,5 +1,6 @@
 //! Implements the commands that run seeds and write reports.
 
+use std::fs;
 use std::ops::Range;
 use std::path::Path;
 use std::process;
@@ -86,6 +87,15 @@ pub(super) fn run_single(
     campaign.commit = commit();
     campaign.program = fingerprint();
     Ok(campaign)
+}
+
+/// Writes a script into the report folder, and returns its path.
+pub(super) fn save_script(common: &Common, name: &str, text: &str) -> Result<String, CommandError> {
+    let path = common.report_dir.join(name);
+    let written = fs::create_dir_all(&common.report_dir).and_then(|()| fs::write(&path, text));
+    let what = format!("cannot write {}", path.display());
+    written.map_err(|source| CommandError::File { what, source })?;
+    Ok(path.display().to_string())
 }
 
 fn filter(verbose: u8) -> Option<&'static str> {

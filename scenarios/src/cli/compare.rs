@@ -1,17 +1,15 @@
 //! Implements the commands that compare runs. A seed must always produce the same events.
 
 use std::ops::Range;
-use std::panic::{self, AssertUnwindSafe};
 
 use reports::Verdict;
 
-use super::CommandError;
 use super::arguments::Common;
 use super::campaigns::{jobs, named};
 use super::screen::say;
 use super::values::RunName;
+use super::{CommandError, guarded};
 use crate::campaign::{Batch, Planner, find, for_each};
-use crate::panics::Slot;
 use crate::run::{Options, Ran, simulate};
 use sim::trace::Digest;
 
@@ -123,11 +121,9 @@ fn place(planner: &Planner, seed: u64, times: u32) -> Result<String, CommandErro
 }
 
 fn quietly(planner: &Planner, seed: u64, is_recorded: bool) -> Result<Ran, CommandError> {
-    let slot = Slot::default();
-    slot.enter();
-    let options = Options { is_recorded, panics: Some(slot.clone()), ..Options::default() };
     let plan = planner.plan(seed);
-    let attempt = panic::catch_unwind(AssertUnwindSafe(|| simulate(&plan, seed, &options)));
-    Slot::leave();
-    attempt.map_err(|_| CommandError::Panic(slot.first().unwrap_or_default()))
+    guarded(|slot| {
+        let options = Options { is_recorded, panics: Some(slot.clone()), ..Options::default() };
+        simulate(&plan, seed, &options)
+    })
 }

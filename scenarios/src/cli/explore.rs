@@ -1,6 +1,5 @@
 //! Implements the `explore` command.
 
-use std::fs;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
@@ -22,10 +21,7 @@ pub(super) fn explore(
     time: Duration,
     base: Option<&str>,
 ) -> Result<Verdict, CommandError> {
-    let stop = signals::flag().map_err(|source| CommandError::File {
-        what: "cannot listen for signals".to_owned(),
-        source,
-    })?;
+    let stop = signals::flag().map_err(CommandError::signals)?;
     let (start, first) = (Instant::now(), first_seed(base));
     let mut explorer = Explorer::new(first, Some(campaigns::PATIENCE));
     let progress = |it: &Explorer| {
@@ -46,15 +42,9 @@ pub(super) fn explore(
         }
     };
     say(&progress(&explorer));
-    let path = common.report_dir.join(format!("explored-{first}-{}.txt", explorer.runs()));
-    fs::create_dir_all(&common.report_dir)
-        .and_then(|()| fs::write(&path, with_seed(&plan, seed)))
-        .map_err(|source| CommandError::File {
-            what: format!("cannot write {}", path.display()),
-            source,
-        })?;
-    let verdict =
-        campaigns::single(common, &RunName { scenario: path.display().to_string(), seed }, 0)?;
+    let name = format!("explored-{first}-{}.txt", explorer.runs());
+    let scenario = campaigns::save_script(common, &name, &with_seed(&plan, seed))?;
+    let verdict = campaigns::single(common, &RunName { scenario, seed }, 0)?;
     if verdict == Verdict::Violation {
         return Ok(verdict);
     }

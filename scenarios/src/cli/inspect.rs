@@ -1,17 +1,15 @@
 //! Implements the command that prints the state of the members at a given time of a run.
 
-use std::panic::{self, AssertUnwindSafe};
 use std::time::Duration;
 
 use reports::{Verdict, grouped};
 use sim::cluster::Content;
 
-use super::CommandError;
 use super::member_state;
 use super::screen::say;
 use super::values::RunName;
+use super::{CommandError, guarded};
 use crate::campaign::find;
-use crate::panics::Slot;
 use crate::run::{self, Inspection, Member};
 
 pub(super) fn inspect(
@@ -20,12 +18,7 @@ pub(super) fn inspect(
     member: Option<usize>,
 ) -> Result<Verdict, CommandError> {
     let plan = find(&name.scenario)?.plan(name.seed);
-    let slot = Slot::default();
-    slot.enter();
-    let attempt =
-        panic::catch_unwind(AssertUnwindSafe(|| run::inspect(&plan, name.seed, at, member, &slot)));
-    Slot::leave();
-    let found = attempt.map_err(|_| CommandError::Panic(slot.first().unwrap_or_default()))?;
+    let found = guarded(|slot| run::inspect(&plan, name.seed, at, member, slot))?;
     if found.members.is_empty() {
         return Err(CommandError::NoMember(member.unwrap_or_default()));
     }

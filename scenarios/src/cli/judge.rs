@@ -1,17 +1,15 @@
 //! Implements the command that checks a saved history.
 
-use std::panic::{self, AssertUnwindSafe};
 use std::path::Path;
 
 use jepsen_like::checker::{self, Options, Verdict as Opinion, Violation};
 use jepsen_like::history::{History, ReadError, read_file};
 use reports::{Verdict, grouped, seconds};
 
-use super::CommandError;
 use super::screen::{complain, say};
 use super::values::RunName;
+use super::{CommandError, guarded};
 use crate::campaign::find;
-use crate::panics::Slot;
 use crate::run::checker_options;
 
 /// The number of operations and timestamps shown for a violation.
@@ -25,13 +23,8 @@ pub(super) fn judge(
 ) -> Result<Verdict, CommandError> {
     let history = read_file(path).map_err(|error| unread(path, error))?;
     let options = options(path, of)?;
-    let slot = Slot::default();
-    slot.enter();
-    let attempt = panic::catch_unwind(AssertUnwindSafe(|| {
-        if is_beginning { of_beginning(&history, &options) } else { of_all(&history, &options) }
-    }));
-    Slot::leave();
-    let opinions = attempt.map_err(|_| CommandError::Panic(slot.first().unwrap_or_default()))?;
+    let check = if is_beginning { of_beginning } else { of_all };
+    let opinions = guarded(|_| check(&history, &options))?;
     Ok(tell(path, &history, &opinions))
 }
 

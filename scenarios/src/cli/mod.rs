@@ -20,6 +20,7 @@ mod signals;
 mod timed_campaigns;
 mod values;
 
+use std::panic::{self, AssertUnwindSafe};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -31,6 +32,7 @@ use self::screen::{complain, say};
 use self::values::RunName;
 use crate::campaign;
 use crate::mutants::MutantError;
+use crate::panics::Slot;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CommandError {
@@ -93,6 +95,15 @@ impl CommandError {
             | Self::Panic(_) => Verdict::HarnessError.exit_code(),
         }
     }
+}
+
+/// Turns a panic in `work` into an error with the first panic's message.
+fn guarded<T>(work: impl FnOnce(&Slot) -> T) -> Result<T, CommandError> {
+    let slot = Slot::default();
+    slot.enter();
+    let attempt = panic::catch_unwind(AssertUnwindSafe(|| work(&slot)));
+    Slot::leave();
+    attempt.map_err(|_| CommandError::Panic(slot.first().unwrap_or_default()))
 }
 
 pub fn main() -> ExitCode {

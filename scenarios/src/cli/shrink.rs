@@ -1,6 +1,5 @@
 //! Implements the `shrink` command, which reduces a failing run to a small script.
 
-use std::fs;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
@@ -66,11 +65,8 @@ pub(super) fn shrink(
         after: size(&best),
         faults: faults(&plan, &necessary),
     };
-    let path = common.report_dir.join(&shrunk.script);
-    fs::create_dir_all(&common.report_dir).and_then(|()| fs::write(&path, &script)).map_err(
-        |source| CommandError::File { what: format!("cannot write {}", path.display()), source },
-    )?;
-    let saved = RunName { scenario: path.display().to_string(), seed };
+    let saved =
+        RunName { scenario: campaigns::save_script(common, &shrunk.script, &script)?, seed };
     shrink_pages::update_campaign(&common.report_dir, &failed, &shrunk)?;
     let mut report = campaigns::run_single(common, &saved, 0)?;
     report.title = format!("{} seed {} and its shrunk script", planner.name(), run.seed);

@@ -1,6 +1,7 @@
 //! Prints a plan as a script, which [`parse`](super::parse) reads as the same plan.
 
 use std::fmt::{self, Display, Formatter};
+use std::time::Duration;
 
 use scenario_language::Span;
 
@@ -39,21 +40,11 @@ impl Display for Plan {
             }
             writeln!(out)?;
         }
-        if workload.users > 0 {
-            writeln!(out, "users {}", workload.users)?;
-        }
-        if workload.slow_watchers > 0 {
-            writeln!(out, "slow-watchers {}", workload.slow_watchers)?;
-        }
-        if workload.holders > 0 {
-            writeln!(out, "holders {}", workload.holders)?;
-        }
-        if workload.lockers > 0 {
-            writeln!(out, "lockers {}", workload.lockers)?;
-        }
-        if workload.electors > 0 {
-            writeln!(out, "electors {}", workload.electors)?;
-        }
+        optional(out, "users", workload.users)?;
+        optional(out, "slow-watchers", workload.slow_watchers)?;
+        optional(out, "holders", workload.holders)?;
+        optional(out, "lockers", workload.lockers)?;
+        optional(out, "electors", workload.electors)?;
         writeln!(out, "duration {}\n", Span(*duration))?;
         steps.iter().try_for_each(|step| writeln!(out, "{step}"))?;
         if !floors.is_empty() {
@@ -70,59 +61,27 @@ fn print_cluster(out: &mut Formatter<'_>, cluster: &ClusterPlan) -> fmt::Result 
     writeln!(out, "snapshot-count {}", cluster.snapshot_count)?;
     writeln!(out, "election-timeout {}", Span(cluster.election_timeout))?;
     writeln!(out, "heartbeat {}", Span(cluster.heartbeat))?;
-    if cluster.tls {
-        writeln!(out, "tls yes")?;
-    }
+    switch(out, "tls", cluster.tls)?;
     if let Some(proxy) = cluster.proxy {
         writeln!(out, "proxy {}", proxy.name())?;
     }
-    if cluster.json {
-        writeln!(out, "json yes")?;
-    }
-    if !cluster.deadline.is_zero() {
-        writeln!(out, "deadline {}", Span(cluster.deadline))?;
-    }
-    if cluster.audit {
-        writeln!(out, "audit yes")?;
-    }
-    if cluster.backups {
-        writeln!(out, "backups yes")?;
-    }
-    if cluster.late_founder {
-        writeln!(out, "late-founder yes")?;
-    }
-    if cluster.discovery {
-        writeln!(out, "discovery yes")?;
-    }
-    if cluster.quota > 0 {
-        writeln!(out, "quota {}", cluster.quota)?;
-    }
-    if cluster.auto_disarm {
-        writeln!(out, "auto-disarm yes")?;
-    }
-    if cluster.max_request_bytes > 0 {
-        writeln!(out, "max-request-bytes {}", cluster.max_request_bytes)?;
-    }
-    if !cluster.auto_compaction.is_zero() {
-        writeln!(out, "auto-compaction {}", Span(cluster.auto_compaction))?;
-    }
-    if !cluster.corruption_checks.is_zero() {
-        writeln!(out, "corruption-checks {}", Span(cluster.corruption_checks))?;
-    }
-    if !cluster.clock_offsets.is_zero() {
-        writeln!(out, "clock-offsets {}", Span(cluster.clock_offsets))?;
-    }
+    switch(out, "json", cluster.json)?;
+    period(out, "deadline", cluster.deadline)?;
+    switch(out, "audit", cluster.audit)?;
+    switch(out, "backups", cluster.backups)?;
+    switch(out, "late-founder", cluster.late_founder)?;
+    switch(out, "discovery", cluster.discovery)?;
+    optional(out, "quota", cluster.quota)?;
+    switch(out, "auto-disarm", cluster.auto_disarm)?;
+    optional(out, "max-request-bytes", cluster.max_request_bytes)?;
+    period(out, "auto-compaction", cluster.auto_compaction)?;
+    period(out, "corruption-checks", cluster.corruption_checks)?;
+    period(out, "clock-offsets", cluster.clock_offsets)?;
     speeds::print(out, &cluster.speeds)?;
     sizes::print(out, &cluster.sizes)?;
-    if cluster.overwrites > 0 {
-        writeln!(out, "overwrites {}", cluster.overwrites)?;
-    }
-    if cluster.self_repair {
-        writeln!(out, "self-repair yes")?;
-    }
-    if cluster.quick_end {
-        writeln!(out, "quick-end yes")?;
-    }
+    optional(out, "overwrites", cluster.overwrites)?;
+    switch(out, "self-repair", cluster.self_repair)?;
+    switch(out, "quick-end", cluster.quick_end)?;
     if !cluster.drills.is_empty() {
         let actor = |drill: &Drill| Actor::ALL.iter().find(|actor| actor.drill() == *drill);
         let actors: Option<Vec<_>> =
@@ -135,4 +94,21 @@ fn print_cluster(out: &mut Formatter<'_>, cluster: &ClusterPlan) -> fmt::Result 
         writeln!(out, "mistake {}", mistake.name())?;
     }
     Ok(())
+}
+
+fn switch(out: &mut Formatter<'_>, word: &str, is_on: bool) -> fmt::Result {
+    if is_on { writeln!(out, "{word} yes") } else { Ok(()) }
+}
+
+/// Prints a number, unless it is zero.
+fn optional<T>(out: &mut Formatter<'_>, word: &str, number: T) -> fmt::Result
+where
+    T: Display + Default + PartialEq,
+{
+    if number == T::default() { Ok(()) } else { writeln!(out, "{word} {number}") }
+}
+
+/// Prints a duration, unless it is zero.
+fn period(out: &mut Formatter<'_>, word: &str, time: Duration) -> fmt::Result {
+    if time.is_zero() { Ok(()) } else { writeln!(out, "{word} {}", Span(time)) }
 }

@@ -296,14 +296,12 @@ fn request_numbers(line: &mut Cursor<'_>) -> Parsed<BTreeSet<RequestNumber>> {
 
 fn named_mix(line: &mut Cursor<'_>) -> Parsed<Mix> {
     let name = line.word("a workload")?;
-    match Mix::NAMED.into_iter().find(|(known, _)| *known == name) {
-        Some((_, mix)) => Ok(mix),
-        None => {
-            let known = Mix::NAMED.map(|(name, _)| name);
-            let meant = suggestion(name, known);
-            line.error(format!("`{name}` is not a workload: {}{meant}", known.join(", ")))
-        }
-    }
+    let Some((_, mix)) = Mix::NAMED.into_iter().find(|(known, _)| *known == name) else {
+        let known = Mix::NAMED.map(|(name, _)| name);
+        let meant = suggestion(name, known);
+        return line.error(format!("`{name}` is not a workload: {}{meant}", known.join(", ")));
+    };
+    Ok(mix)
 }
 
 fn mix(line: &mut Cursor<'_>) -> Parsed<Mix> {

@@ -60,14 +60,8 @@ impl Schedule {
     /// Draws which kinds of steps are enabled. At least one of them is a fault.
     fn kinds(&mut self) -> Vec<Kind> {
         let alone = self.members == 1;
-        let possible: Vec<Kind> =
-            KINDS.into_iter().filter(|kind| !alone || kind.suits_one()).collect();
-        let mut kinds: Vec<Kind> = Vec::new();
-        for kind in &possible {
-            if self.dice.percent(45) {
-                kinds.push(*kind);
-            }
-        }
+        let possible = KINDS.into_iter().filter(|kind| !alone || kind.suits_one());
+        let mut kinds: Vec<Kind> = possible.filter(|_| self.dice.percent(45)).collect();
         if !kinds.iter().any(|kind| kind.is_fault()) {
             kinds.push(*self.dice.pick(&ALWAYS_FAULTS));
         }

@@ -17,14 +17,13 @@ impl Schedule {
 
     /// Draws two different sets of members, for the ends of a link.
     pub(super) fn two(&mut self) -> (Who, Who) {
-        let leader_first = [(Who::Leader, Who::Followers), (Who::Leader, Who::Follower)];
         let first = 1 + self.dice.index(self.members);
         let step = 1 + self.dice.index(self.members.saturating_sub(1).max(1));
         let second = (first - 1 + step) % self.members + 1;
         let numbers = (Who::Member(first), Who::Member(second));
         let (one, other) = match self.dice.weighted(&[35, 25, 40]) {
-            0 => leader_first[0].clone(),
-            1 => leader_first[1].clone(),
+            0 => (Who::Leader, Who::Followers),
+            1 => (Who::Leader, Who::Follower),
             _ => numbers,
         };
         if self.dice.percent(50) { (one, other) } else { (other, one) }
