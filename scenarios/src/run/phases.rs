@@ -178,7 +178,6 @@ impl Run {
 
     pub(super) async fn run(self) -> Ran {
         let monitor = Monitor::new(
-            self.world.clone(),
             self.members.clone(),
             self.recorder.clone(),
             self.findings.clone(),

@@ -311,16 +311,12 @@ mod tests {
 
     #[test]
     fn a_run_without_faults_reaches_no_rare_state() {
+        let durable = Observation::Durable { index: 3, term: 1, reach: DurableEnd::default() };
         let records = [
             record(0, 1, 0, started([0; 3], 0)),
             record(1, 1, 0, Observation::Voted { term: 1, candidate: 1 }),
             record(2, 1, 0, leads(1, true)),
-            record(
-                3,
-                1,
-                0,
-                Observation::Durable { index: 3, term: 1, reach: DurableEnd::default() },
-            ),
+            record(3, 1, 0, durable),
         ];
         assert_eq!(look(&records, &[], &[]), Reached::new());
     }

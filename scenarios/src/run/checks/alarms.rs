@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use jepsen_like::history::{CompactRequest, DeleteRangeRequest, Request};
+use jepsen_like::history::{DeleteRangeRequest, Request};
 use jepsen_like::workload::everything;
 
 use super::liveness::Liveness;
@@ -14,8 +14,7 @@ impl Liveness {
     /// Disarms all alarms through `member`, and deletes all keys if space may be short. The caller retries if a step
     /// fails.
     pub(super) async fn clear_alarms(&mut self, member: usize) {
-        let (machine, recorder) = (self.session.machine().clone(), self.session.recorder().clone());
-        let spare = Session::new(machine, &recorder);
+        let spare = Session::new(self.session.machine().clone(), self.session.recorder());
         let mut operator =
             MaintenanceSession { session: std::mem::replace(&mut self.session, spare), member };
         // A CORRUPT alarm forbids deletions, so this comes first.
@@ -34,10 +33,6 @@ impl Liveness {
         else {
             return;
         };
-        let revision = response.header().revision;
-        let compact = Request::Compact(CompactRequest { revision, physical: true });
-        if self.session.call(member, compact, PATIENCE).await.is_some() {
-            recorder.knowledge(|known| known.compacted = known.compacted.max(revision));
-        }
+        self.compact(member, response.header().revision, PATIENCE).await;
     }
 }

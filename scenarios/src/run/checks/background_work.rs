@@ -12,7 +12,6 @@ use detcd_api::etcdserverpb::{
 use detcd_node::observer::Observation;
 use futures_util::{StreamExt, stream};
 use jepsen_like::calls::Log;
-use jepsen_like::history::{CompactRequest, Request};
 use jepsen_like::workload::{WINDOW_BYTES, World};
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
@@ -59,7 +58,7 @@ impl Liveness {
         if period.is_zero() || period > PERIOD_MAX || reloaded.count() > 0 {
             return Some(());
         }
-        let newest = self.session.recorder().knowledge(|known| known.revision);
+        let newest = self.revision();
         let deadline = self.step_deadline() + 3 * period;
         let compacted =
             || Some(self.members.cluster.look(self.members.leader()?, 0)?.compact_revision);
@@ -99,8 +98,7 @@ impl Liveness {
 
     /// Checks that a physical compaction is answered, which requires that the member has removed the old rows.
     pub(super) async fn physical_compaction(&mut self, plan: &Plan) -> Option<()> {
-        let is_long = self.session.recorder().knowledge(|known| known.revision > REVISIONS_MAX);
-        if is_long || !plan.cluster.speeds.is_default() {
+        if self.revision() > REVISIONS_MAX || !plan.cluster.speeds.is_default() {
             return Some(());
         }
         let deadline = self.step_deadline();
@@ -112,13 +110,9 @@ impl Liveness {
                 .find(|it| !self.members.roster.is_learner(*it))?;
             // The write creates a revision that is not compacted yet.
             self.serves(member, deadline).await?;
-            let revision = self.session.recorder().knowledge(|known| known.revision);
-            let request = Request::Compact(CompactRequest { revision, physical: true });
+            let revision = self.revision();
             let limit = self.limit + self.compaction_time(member, plan);
-            if self.session.call(member, request, limit).await.is_some() {
-                self.session
-                    .recorder()
-                    .knowledge(|known| known.compacted = known.compacted.max(revision));
+            if self.compact(member, revision, limit).await {
                 return Some(());
             }
             SimRuntime::sleep(POLL).await;

@@ -6,10 +6,8 @@ use std::num::NonZeroUsize;
 use std::pin::pin;
 use std::time::Duration;
 
-use detcd_api::Client;
 use detcd_api::etcdserverpb::{RangeRequest, RangeResponse, SnapshotRequest};
 use detcd_backup_policy::{Backup, Job, Retention, Site};
-use detcd_node::grpc::Channel;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join, select};
 use jepsen_like::workload::Login;
@@ -143,10 +141,6 @@ impl Backups {
     fn reach_bucket(&self) -> Result<(), String> {
         if self.happens(8) { Err("the bucket fails".to_owned()) } else { Ok(()) }
     }
-
-    async fn connect(&self, member: usize) -> Result<Client<Channel>, String> {
-        self.changes.site.api(member).await
-    }
 }
 
 impl Site for Backups {
@@ -162,7 +156,7 @@ impl Site for Backups {
     }
 
     async fn read(&self, member: &usize, request: RangeRequest) -> Result<RangeResponse, String> {
-        let mut kv = self.connect(*member).await?.kv();
+        let mut kv = self.changes.site.api(*member).await?.kv();
         let read =
             SimRuntime::timeout(PATIENCE + self.client.slack(), kv.range(request).boxed()).await;
         Ok(read.map_err(|_| "no answer")?.map_err(text)?.into_inner())
@@ -179,7 +173,7 @@ impl Site for Backups {
         let other = self.members().await?.pop().filter(|_| self.happens(30));
         let member = other.map_or(*member, |(_, other)| other);
         let (called, mut file) = (self.recorder.now(), Vec::new());
-        let mut maintenance = self.connect(member).await?.maintenance();
+        let mut maintenance = self.changes.site.api(member).await?.maintenance();
         let mut pieces =
             maintenance.snapshot(SnapshotRequest {}).boxed().await.map_err(text)?.into_inner();
         while let Some(piece) = pieces.message().await.map_err(text)? {

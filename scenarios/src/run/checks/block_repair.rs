@@ -35,9 +35,7 @@ pub(crate) fn has_copies(members: &Members, member: usize, file: &str) -> bool {
                 && it.time + STORED_WITHIN <= now
                 && matches!(it.observation, Observation::Applied { revision: own, .. } if own >= revision)
         };
-        members.is_up(other)
-            && !members.disks.is_damaged(other)
-            && members.cluster.observed().look_from(0, |records| records.iter().any(is_proof))
+        members.is_up(other) && !members.disks.is_damaged(other) && members.any_record(is_proof)
     };
     // Without an earlier fault, the disks are fast and the cluster has raised its data format.
     file.ends_with(".seg")
@@ -49,7 +47,7 @@ pub(crate) fn has_copies(members: &Members, member: usize, file: &str) -> bool {
 /// The member that must repair its blocks. It may fail to after a compaction, or after another fault of a disk.
 fn repairing(members: &Members) -> Option<usize> {
     let compacts = |it: &Record| matches!(&it.observation, Observation::Applied { command, .. } if is_compaction(command));
-    let has_compacted = members.cluster.observed().look_from(0, |all| all.iter().any(compacts));
+    let has_compacted = members.any_record(compacts);
     let disk_faults = members.log.from(0).iter().filter(|it| it.place == Place::Disk).count();
     let has_lost_disk = members.all().any(|member| members.status(member).has_lost_disk);
     let damaged = members.all().find(|member| members.disks.has_only_damaged_blocks(*member));

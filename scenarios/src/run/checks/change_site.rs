@@ -155,13 +155,8 @@ impl Site for SimulatedSite {
     type Scratch = Shared<Stored>;
 
     async fn members(&self) -> Result<Vec<(String, usize)>, String> {
-        Ok(self
-            .members
-            .serving()
-            .into_iter()
-            .rev()
-            .map(|it| (format!("member {it}"), it))
-            .collect())
+        let members = self.members.serving().into_iter().rev();
+        Ok(members.map(|it| (format!("member {it}"), it)).collect())
     }
 
     async fn read(&self, member: &usize, request: RangeRequest) -> Result<RangeResponse, String> {

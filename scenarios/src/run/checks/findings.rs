@@ -1,6 +1,5 @@
 //! Collects the problems that the run detects without a history checker, such as a missed deadline.
 
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use jepsen_like::checker::Violation;
@@ -10,6 +9,7 @@ use reports::{Finding, When, micros};
 use sim::World;
 
 use super::properties::rule_of;
+use crate::run::shared::Shared;
 
 /// In a message, introduces the details that differ between two runs with the same bug.
 pub(crate) const DETAILS: &str = "; details: ";
@@ -23,12 +23,12 @@ pub(crate) fn seconds(time: Duration) -> String {
 #[derive(Debug, Clone)]
 pub(crate) struct Findings {
     world: World,
-    list: Arc<Mutex<Vec<Finding>>>,
+    list: Shared<Vec<Finding>>,
 }
 
 impl Findings {
     pub(crate) fn new(world: World) -> Self {
-        Self { world, list: Arc::default() }
+        Self { world, list: Shared::default() }
     }
 
     /// Adds a problem that exists now.
@@ -61,16 +61,16 @@ impl Findings {
         if let Some(when) = &mut finding.when {
             (when.began_us, when.noticed_us) = (when.began_us + origin, when.noticed_us + origin);
         }
-        self.list.lock().unwrap_or_else(PoisonError::into_inner).push(finding);
+        self.list.lock().push(finding);
     }
 
     pub(crate) fn list(&self) -> Vec<Finding> {
-        self.list.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.list.lock().clone()
     }
 
     fn push(&self, checker: &str, message: String, when: When) {
         let rule = rule_of(checker).unwrap_or_default().to_owned();
         let finding = Finding { rule, when: Some(when), ..Finding::new(checker, message) };
-        self.list.lock().unwrap_or_else(PoisonError::into_inner).push(finding);
+        self.list.lock().push(finding);
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use detcd_node::runtime::Disk;
 use detcd_node::wal::TORN_TAIL;
 use jepsen_like::calls::{LASTING_TTL, Log};
-use jepsen_like::history::{LeaseRequest, LeaseResponse, Request, Response};
+use jepsen_like::history::{CompactRequest, LeaseRequest, LeaseResponse, Request, Response};
 use jepsen_like::workload::everything;
 use openraft_rt::AsyncRuntime;
 use sim::cluster::Status;
@@ -134,6 +134,21 @@ impl Liveness {
         self.world.true_time() + self.limit
     }
 
+    /// The newest revision that a client has seen.
+    pub(super) fn revision(&self) -> i64 {
+        self.session.recorder().knowledge(|known| known.revision)
+    }
+
+    /// Requests a physical compaction, and returns whether `member` has answered within `limit`.
+    pub(super) async fn compact(&mut self, member: usize, revision: i64, limit: Duration) -> bool {
+        let request = Request::Compact(CompactRequest { revision, physical: true });
+        let is_compacted = self.session.call(member, request, limit).await.is_some();
+        if is_compacted {
+            self.session.recorder().knowledge(|it| it.compacted = it.compacted.max(revision));
+        }
+        is_compacted
+    }
+
     /// Waits until one of these members is leader.
     pub(crate) async fn leader(&self, among: &[usize], deadline: Duration) -> Option<()> {
         while self.world.true_time() < deadline {
@@ -256,7 +271,7 @@ impl Liveness {
     /// The number of writes needed to reach the highest revision that a watch waits for. On slow machines, these writes
     /// take longer than the recovery, so the caller extends the deadline.
     fn awaited_writes(&self, progress: &Progress) -> u32 {
-        let newest = self.session.recorder().knowledge(|knowledge| knowledge.revision);
+        let newest = self.revision();
         let furthest = progress.behind(i64::MAX).into_iter().map(|(_, next)| next).max();
         furthest.and_then(|next| u32::try_from(next - newest).ok()).unwrap_or(0)
     }
@@ -277,7 +292,7 @@ impl Liveness {
     ) -> Option<()> {
         let mut least_backlog = i64::MAX;
         let mut next_write = self.world.true_time() + WRITE_INTERVAL;
-        let newest = self.session.recorder().knowledge(|knowledge| knowledge.revision);
+        let newest = self.revision();
         loop {
             let behind = progress.behind(newest);
             let Some((watch, next)) = behind.first() else { return Some(()) };

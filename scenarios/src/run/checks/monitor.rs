@@ -12,7 +12,7 @@ use jepsen_like::checker::online::Online;
 use jepsen_like::checker::{self, Violation};
 use jepsen_like::history::{Event, History};
 use openraft_rt::AsyncRuntime;
-use sim::{SimRuntime, World};
+use sim::SimRuntime;
 
 use super::effective_membership::EffectiveMemberships;
 use super::findings::Findings;
@@ -31,7 +31,6 @@ const AFTERMATH: Duration = Duration::from_secs(2);
 const HISTORY_MIN: usize = 1_000;
 
 pub(crate) struct Monitor {
-    world: World,
     members: Members,
     recorder: Recorder,
     findings: Findings,
@@ -53,14 +52,12 @@ pub(crate) struct Monitor {
 
 impl Monitor {
     pub(crate) fn new(
-        world: World,
         members: Members,
         recorder: Recorder,
         findings: Findings,
         options: checker::Options,
     ) -> Self {
         Self {
-            world,
             members,
             recorder,
             findings,
@@ -127,7 +124,7 @@ impl Monitor {
         self.is_healed |= clients.iter().any(|event| matches!(event, Event::Healed { .. }));
         self.waiting.extend(clients);
         self.waiting.sort_by_key(Event::time);
-        let now = u64::try_from(self.world.true_time().as_micros()).unwrap_or(u64::MAX);
+        let now = u64::try_from(self.members.world.true_time().as_micros()).unwrap_or(u64::MAX);
         let ripe = self.waiting.partition_point(|event| event.time() + LAG_US <= now);
         for event in self.waiting.drain(..ripe) {
             self.online.look(&event);
@@ -137,7 +134,7 @@ impl Monitor {
     /// Checks the history so far, if a check is due. Late reports can look like a violation, so a violation counts only
     /// if a second check confirms it.
     fn judge_history(&mut self) -> Option<Violation> {
-        let now = self.world.true_time();
+        let now = self.members.world.true_time();
         if let Some(confirmed_at) = self.confirmed_at {
             if now < confirmed_at {
                 return None;

@@ -50,7 +50,7 @@ fn erase_if_unnamed(members: &Members, member: usize) {
     if members.disks.is_damaged(member)
         && !members.disks.is_lost(member)
         && members.is_up(member)
-        && !members.cluster.observed().look_from(0, |records| records.iter().any(publishes))
+        && !members.any_record(publishes)
     {
         lose_disk(members, member);
     }

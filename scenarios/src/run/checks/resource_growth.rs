@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use jepsen_like::history::{Blob, CompactRequest, PutRequest, Request};
+use jepsen_like::history::{Blob, PutRequest, Request};
 use openraft_rt::AsyncRuntime;
 use reports::grouped;
 use sim::SimRuntime;
@@ -135,15 +135,8 @@ impl Liveness {
 
     /// Compacts the history and waits until the members have released the removed data.
     async fn rest(&mut self) -> bool {
-        let revision = self.session.recorder().knowledge(|knowledge| knowledge.revision);
         let member = self.members.leader().unwrap_or(1);
-        let request = Request::Compact(CompactRequest { revision, physical: true });
-        let is_compacted = self.session.call(member, request, PATIENCE).await.is_some();
-        if is_compacted {
-            self.session.recorder().knowledge(|known| {
-                known.compacted = known.compacted.max(revision);
-            });
-        }
+        let is_compacted = self.compact(member, self.revision(), PATIENCE).await;
         SimRuntime::sleep(REST).await;
         is_compacted
     }

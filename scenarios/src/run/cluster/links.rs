@@ -87,14 +87,10 @@ impl Links {
         proxy
     }
 
-    fn clients(&self) -> Vec<HostId> {
-        self.clients.lock().clone()
-    }
-
     /// Returns all pairs of a machine at one end and a machine at the other end.
     pub(crate) fn machines(&self, link: Link) -> Vec<(HostId, HostId)> {
         let end = |end: usize| match end {
-            0 => self.clients(),
+            0 => self.clients.lock().clone(),
             member => vec![self.cluster.host(member).id()],
         };
         let others = end(link.other);
@@ -139,33 +135,28 @@ impl Links {
         self.cluster.heal_all();
     }
 
-    fn heal(&self, from: usize, to: usize) {
-        if from != to {
-            self.cluster.heal(from, to);
-        }
-    }
-
     /// Cuts one direction between two members, or both directions between a member and the clients.
-    fn cut_link(&self, Link { one, other }: Link) {
-        if other == 0 { self.cut_clients(one) } else { self.cut(one, other) }
+    fn cut_link(&self, link: Link) {
+        if link.other != 0 {
+            return self.cut(link.one, link.other);
+        }
+        for (member, client) in self.machines(link) {
+            self.world.network().cut(client, member);
+            self.world.network().cut(member, client);
+        }
     }
 
     /// Undoes [`Self::cut_link`].
     fn heal_link(&self, link: Link) {
         if link.other != 0 {
-            return self.heal(link.one, link.other);
+            if link.one != link.other {
+                self.cluster.heal(link.one, link.other);
+            }
+            return;
         }
         for (member, client) in self.machines(link) {
             self.world.network().heal(client, member);
             self.world.network().heal(member, client);
-        }
-    }
-
-    fn cut_clients(&self, member: usize) {
-        let (network, host) = (self.world.network(), self.cluster.host(member).id());
-        for client in self.clients() {
-            network.cut(client, host);
-            network.cut(host, client);
         }
     }
 

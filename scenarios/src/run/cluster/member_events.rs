@@ -71,11 +71,7 @@ fn witnessed(record: &Record) -> Option<Fact> {
 fn facts(record: &Record, names: &dyn Fn(u64) -> Option<usize>) -> [Option<Fact>; 2] {
     match &record.observation {
         Observation::Started { .. } => started(record, names),
-        Observation::Role { .. } | Observation::Voted { .. } | Observation::Acknowledged { .. } => {
-            [election(record, names), None]
-        }
-        Observation::Membership { .. } => [membership(record, names), None],
-        _ => [log(record), None],
+        _ => [election(record, names).or_else(|| log(record)), None],
     }
 }
 
@@ -106,6 +102,7 @@ fn started(record: &Record, names: &dyn Fn(u64) -> Option<usize>) -> [Option<Fac
     [Some(Fact::Started { term, vote, last_log, applied: *applied }), committed]
 }
 
+/// Converts a report about a member's role, its vote or the voters.
 fn election(record: &Record, names: &dyn Fn(u64) -> Option<usize>) -> Option<Fact> {
     Some(match record.observation {
         // Raft has not started.
@@ -121,18 +118,13 @@ fn election(record: &Record, names: &dyn Fn(u64) -> Option<usize>) -> Option<Fac
         Observation::Acknowledged { term, leader } => {
             Fact::Acknowledged { term, leader: name(leader, names) }
         }
+        Observation::Membership { index, ref voters, ref learners } => {
+            let name = |id: &u64| name(*id, names);
+            let voters = voters.iter().map(|set| set.iter().map(name).collect()).collect();
+            Fact::Membership { index, voters, learners: learners.iter().map(name).collect() }
+        }
         _ => return None,
     })
-}
-
-fn membership(record: &Record, names: &dyn Fn(u64) -> Option<usize>) -> Option<Fact> {
-    let Observation::Membership { index, voters, learners } = &record.observation else {
-        return None;
-    };
-    let name = |id: &u64| name(*id, names);
-    let voters = voters.iter().map(|set| set.iter().map(name).collect()).collect();
-    let learners = learners.iter().map(name).collect();
-    Some(Fact::Membership { index: *index, voters, learners })
 }
 
 /// Converts a report about a member's log or state. Skips the bootstrap entry at index 0, which checkers do not count.

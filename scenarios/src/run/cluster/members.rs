@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use openraft_rt::AsyncRuntime;
 use sim::cluster::{ClientHost, Cluster, Record, Status};
 use sim::network::SimNetwork;
-use sim::{Host, World};
+use sim::{Host, SimRuntime, World};
 
 use super::clock_offsets;
 use super::config;
@@ -93,6 +94,19 @@ impl Members {
 
     pub(crate) fn records(&self) -> Vec<Record> {
         self.cluster.observed().records_from(0)
+    }
+
+    pub(crate) fn any_record(&self, is_meant: impl Fn(&Record) -> bool) -> bool {
+        self.cluster.observed().look_from(0, |records| records.iter().any(&is_meant))
+    }
+
+    /// Runs `action` after `delay`, in a task of its own.
+    pub(crate) fn after(&self, delay: Duration, action: impl FnOnce(&Self) + Send + 'static) {
+        let members = self.clone();
+        drop(SimRuntime::spawn(async move {
+            SimRuntime::sleep(delay).await;
+            action(&members);
+        }));
     }
 
     /// Allows the member to stop by itself, either for the time `lasting` or, if `None`, once.

@@ -142,7 +142,9 @@ impl Processes {
         let processes = self.clone();
         drop(SimRuntime::spawn(async move {
             SimRuntime::sleep(lasting).await;
-            processes.resume_from(member, ticket);
+            if processes.state.lock().paused.get(&member) == Some(&ticket) {
+                processes.resume(member);
+            }
         }));
     }
 
@@ -160,13 +162,6 @@ impl Processes {
         drop(state);
         self.log.begin_outage(member, Outage::Paused);
         Some(ticket)
-    }
-
-    /// Ends the pause with this ticket, if it is still active.
-    fn resume_from(&self, member: usize, ticket: u64) {
-        if self.state.lock().paused.get(&member) == Some(&ticket) {
-            self.resume(member);
-        }
     }
 
     pub(crate) fn resume(&self, member: usize) {

@@ -57,12 +57,11 @@ fn named(
     voters: &[Vec<u64>],
     learners: &[u64],
 ) -> ReportedMembership {
-    let set = |ids: &[u64]| ids.iter().map(|id| members.number(*id)).collect();
-    let all = (voters.iter().map(|ids| set(ids)).collect(), set(learners));
-    let (voters, learners) = match all {
-        (Some(voters), Some(learners)) => (voters, learners),
-        _ => (Vec::new(), BTreeSet::new()),
+    let set = |ids: &[u64]| -> Option<BTreeSet<usize>> {
+        ids.iter().map(|id| members.number(*id)).collect()
     };
+    let voters: Option<_> = voters.iter().map(|ids| set(ids)).collect();
+    let (voters, learners) = voters.zip(set(learners)).unwrap_or_default();
     ReportedMembership { index, voters, learners }
 }
 

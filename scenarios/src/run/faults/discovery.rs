@@ -72,8 +72,7 @@ fn has_data(members: &Members, founder: usize) -> bool {
         record.member == founder
             && matches!(record.observation, Observation::SnapshotInstalled { .. })
     };
-    members.status(founder).durable > 0
-        || members.cluster.observed().look_from(0, |all| all.iter().any(has_installed))
+    members.status(founder).durable > 0 || members.any_record(has_installed)
 }
 
 /// Starts the service again. A founder with an empty disk cannot know that it has bootstrapped before, so it waits for

@@ -108,30 +108,10 @@ struct FaultHistory {
 }
 
 impl FaultHistory {
-    fn all(&self) -> &[FaultRecord] {
-        &self.faults
-    }
-
-    /// Adds a fault that ends with the repair of its target, such as a stopped member or a cut link.
-    fn begin(&mut self, fault: FaultRecord) -> FaultId {
-        self.add(fault, EndCondition::Place)
-    }
-
-    /// Adds a fault that ends by itself or when the cluster is healed.
-    fn begin_curable(&mut self, fault: FaultRecord, slot: Option<Slot>) -> FaultId {
-        if slot.is_some() {
-            let same = |hold: &EndCondition| *hold == EndCondition::Cure(slot);
-            self.end_those(fault.from, |_, hold| same(hold));
+    fn begin(&mut self, fault: FaultRecord, hold: EndCondition) -> FaultId {
+        if let EndCondition::Cure(Some(_)) = hold {
+            self.end_those(fault.from, |_, _, other| other == hold);
         }
-        self.add(fault, EndCondition::Cure(slot))
-    }
-
-    /// Adds a fault that healing the cluster does not end.
-    fn begin_incurable(&mut self, fault: FaultRecord) -> FaultId {
-        self.add(fault, EndCondition::Itself)
-    }
-
-    fn add(&mut self, fault: FaultRecord, hold: EndCondition) -> FaultId {
         let id = FaultId(self.faults.len());
         self.faults.push(fault);
         self.open.insert(id, hold);
@@ -143,31 +123,28 @@ impl FaultHistory {
     }
 
     fn end(&mut self, id: FaultId, now: Duration) {
-        self.end_those(now, |other, _| other == id);
+        self.end_those(now, |other, _, _| other == id);
     }
 
     /// Ends the active faults of a target that has been repaired.
     fn end_place(&mut self, place: Place, member: Option<usize>, now: Duration) {
-        let here: Vec<FaultId> = self
-            .open
-            .iter()
-            .filter(|(id, hold)| {
-                let fault = &self.faults[id.0];
-                **hold == EndCondition::Place && fault.place == place && fault.member == member
-            })
-            .map(|(id, _)| *id)
-            .collect();
-        here.into_iter().for_each(|id| self.end(id, now));
+        self.end_those(now, |_, fault, hold| {
+            hold == EndCondition::Place && fault.place == place && fault.member == member
+        });
     }
 
     fn end_curable(&mut self, now: Duration) {
-        self.end_those(now, |_, hold| matches!(hold, EndCondition::Cure(_)));
+        self.end_those(now, |_, _, hold| matches!(hold, EndCondition::Cure(_)));
     }
 
-    fn end_those(&mut self, now: Duration, are_meant: impl Fn(FaultId, &EndCondition) -> bool) {
+    fn end_those(
+        &mut self,
+        now: Duration,
+        are_meant: impl Fn(FaultId, &FaultRecord, EndCondition) -> bool,
+    ) {
         let faults = &mut self.faults;
         self.open.retain(|id, hold| {
-            let is_over = are_meant(*id, hold);
+            let is_over = are_meant(*id, &faults[id.0], *hold);
             if is_over {
                 faults[id.0].to = Some(now);
             }
@@ -190,24 +167,24 @@ impl FaultLog {
 
     /// All faults after the first `skip`.
     pub(crate) fn from(&self, skip: usize) -> Vec<FaultRecord> {
-        self.history.lock().all().iter().skip(skip).cloned().collect()
+        self.history.lock().faults.iter().skip(skip).cloned().collect()
     }
 
     pub(crate) fn count(&self) -> usize {
-        self.history.lock().all().len()
+        self.history.lock().faults.len()
     }
 
     /// Records a fault that ends with the repair of its target.
     pub(crate) fn begin(&self, place: Place, member: Option<usize>, text: String) -> FaultId {
         let fault = self.fault(place, member, text);
-        self.history.lock().begin(fault)
+        self.history.lock().begin(fault, EndCondition::Place)
     }
 
     /// Records that a member's process stopped. The fault ends when the process runs again.
     pub(crate) fn begin_outage(&self, member: usize, outage: Outage) {
         let fault = self.fault(Place::Process, Some(member), outage.to_string());
         let fault = FaultRecord { outage: Some(outage), ..fault };
-        self.history.lock().begin(fault);
+        self.history.lock().begin(fault, EndCondition::Place);
     }
 
     /// Records a fault that ends by itself or when the cluster is healed.
@@ -219,22 +196,19 @@ impl FaultLog {
         text: String,
     ) -> FaultId {
         let fault = self.fault(place, member, text);
-        self.history.lock().begin_curable(fault, slot)
+        self.history.lock().begin(fault, EndCondition::Cure(slot))
     }
 
     /// Records a fault that healing the cluster does not end.
     pub(crate) fn begin_incurable(&self, place: Place, text: String) -> FaultId {
         let fault = self.fault(place, None, text);
-        self.history.lock().begin_incurable(fault)
+        self.history.lock().begin(fault, EndCondition::Itself)
     }
 
     /// Records a fault without a duration, which ends as soon as it begins.
     pub(crate) fn blink(&self, place: Place, text: String) {
         let fault = self.fault(place, None, text);
-        let now = fault.from;
-        let mut history = self.history.lock();
-        let id = history.begin_incurable(fault);
-        history.end(id, now);
+        self.history.lock().faults.push(FaultRecord { to: Some(fault.from), ..fault });
     }
 
     fn fault(&self, place: Place, member: Option<usize>, text: String) -> FaultRecord {
@@ -285,6 +259,7 @@ impl FaultLog {
 
 #[cfg(test)]
 mod tests {
+    use super::EndCondition::Cure;
     use super::*;
 
     fn fault(from: u64, place: Place, member: Option<usize>) -> FaultRecord {
@@ -294,16 +269,16 @@ mod tests {
 
     fn spans(history: &FaultHistory) -> Vec<(u64, Option<u64>)> {
         let seconds = |fault: &FaultRecord| (fault.from.as_secs(), fault.to.map(|to| to.as_secs()));
-        history.all().iter().map(seconds).collect()
+        history.faults.iter().map(seconds).collect()
     }
 
     #[test]
     fn a_repair_ends_only_the_faults_that_it_covers() {
         let mut history = FaultHistory::default();
-        history.begin(fault(1, Place::Network, None));
-        history.begin_curable(fault(2, Place::Network, None), Some(Slot::Link(1, 2)));
-        history.begin_incurable(fault(3, Place::Network, None));
-        history.begin(fault(4, Place::Process, Some(1)));
+        history.begin(fault(1, Place::Network, None), EndCondition::Place);
+        history.begin(fault(2, Place::Network, None), Cure(Some(Slot::Link(1, 2))));
+        history.begin(fault(3, Place::Network, None), EndCondition::Itself);
+        history.begin(fault(4, Place::Process, Some(1)), EndCondition::Place);
         history.end_place(Place::Network, None, Duration::from_secs(5));
         assert_eq!(spans(&history), [(1, Some(5)), (2, None), (3, None), (4, None)]);
         history.end_curable(Duration::from_secs(6));
@@ -313,8 +288,8 @@ mod tests {
     #[test]
     fn faults_end_independently_and_keep_their_first_end_time() {
         let mut history = FaultHistory::default();
-        let one = history.begin_curable(fault(1, Place::Disk, Some(1)), None);
-        let other = history.begin_curable(fault(1, Place::Disk, Some(1)), None);
+        let one = history.begin(fault(1, Place::Disk, Some(1)), Cure(None));
+        let other = history.begin(fault(1, Place::Disk, Some(1)), Cure(None));
         history.end(other, Duration::from_secs(3));
         assert!(history.lasts(one) && !history.lasts(other));
         history.end_curable(Duration::from_secs(4));
@@ -326,9 +301,9 @@ mod tests {
     fn a_new_fault_ends_the_previous_fault_of_the_same_property() {
         let mut history = FaultHistory::default();
         let slow = |member| Some(Slot::Slowness(member));
-        let first = history.begin_curable(fault(1, Place::Disk, Some(1)), slow(1));
-        history.begin_curable(fault(2, Place::Disk, Some(2)), slow(2));
-        history.begin_curable(fault(3, Place::Disk, Some(1)), slow(1));
+        let first = history.begin(fault(1, Place::Disk, Some(1)), Cure(slow(1)));
+        history.begin(fault(2, Place::Disk, Some(2)), Cure(slow(2)));
+        history.begin(fault(3, Place::Disk, Some(1)), Cure(slow(1)));
         assert!(!history.lasts(first));
         assert_eq!(spans(&history), [(1, Some(3)), (2, None), (3, None)]);
     }

@@ -38,20 +38,14 @@ impl Steps {
             }
             LinkFault::Cut(who, LinkEnd::Clients, lasting) => {
                 for member in self.selector.resolve(who, dice).await {
-                    self.cut(
-                        vec![Link::to_clients(member)],
-                        format!("{member} cut from clients"),
-                        *lasting,
-                    );
+                    let text = format!("{member} cut from clients");
+                    self.cut(vec![Link::to_clients(member)], text, *lasting);
                 }
             }
             LinkFault::OneWay(from, to, lasting) => {
                 for (from, to) in self.selector.pairs(from, to, dice).await {
-                    self.cut(
-                        vec![Link::between(from, to)],
-                        format!("cut {from} -> {to}"),
-                        *lasting,
-                    );
+                    let text = format!("cut {from} -> {to}");
+                    self.cut(vec![Link::between(from, to)], text, *lasting);
                 }
             }
             LinkFault::Flap { one, other, every, lasting } => {
@@ -148,26 +142,21 @@ impl Steps {
             Degradation::Clog => "clogged",
         };
         let text = format!("{word} {} {how}", link.words("-"));
-        let members = self.members.clone();
+        let members = &self.members;
         if *how == Degradation::Clog {
             members.links.clog(link, lasting);
             let fault = members.log.begin_incurable(Place::Network, text);
-            drop(SimRuntime::spawn(async move {
-                SimRuntime::sleep(lasting).await;
-                members.log.end(fault);
-            }));
-            return;
+            return members.after(lasting, move |members| members.log.end(fault));
         }
         let fault = members.log.begin_curable(Place::Network, None, Some(link.slot()), text);
         members.links.degrade_link(link, how);
-        drop(SimRuntime::spawn(async move {
-            SimRuntime::sleep(lasting).await;
+        members.after(lasting, move |members| {
             // A newer fault may have replaced this fault.
             if members.log.lasts(fault) {
                 members.links.cure_link(link);
                 members.log.end(fault);
             }
-        }));
+        });
     }
 
     /// Disconnects members one by one, and reconnects them in another order.

@@ -149,13 +149,7 @@ fn preempt(members: &Members, member: usize, lasting: Duration) {
     members.host(member).preempt_for(lasting);
     let (slot, text) = (Slot::Preemption(member), format!("threads of {member} are preempted"));
     let fault = members.log.begin_curable(Place::Process, None, Some(slot), text);
-    let members = members.clone();
-    drop(SimRuntime::spawn(async move {
-        SimRuntime::sleep(lasting).await;
-        if members.log.lasts(fault) {
-            members.log.end(fault);
-        }
-    }));
+    members.after(lasting, move |members| members.log.end(fault));
 }
 
 fn stall_disk(members: &Members, member: usize, files: &str, lasting: Duration) {
@@ -191,15 +185,13 @@ fn disk_for<T: Send + 'static>(
 ) {
     members.host(member).disk().set_faults_for(lasting, |faults| set(faults, ailing));
     let fault = members.log.begin_curable(Place::Disk, Some(member), Some(slot), text);
-    let members = members.clone();
-    drop(SimRuntime::spawn(async move {
-        SimRuntime::sleep(lasting).await;
+    members.after(lasting, move |members| {
         // A newer fault may have replaced this fault, or the member may have a new disk.
         if members.log.lasts(fault) {
             members.host(member).disk().set_faults(|faults| set(faults, well));
             members.log.end(fault);
         }
-    }));
+    });
 }
 
 /// Kills a member and erases its disk. Does nothing if the member has not joined or was removed.

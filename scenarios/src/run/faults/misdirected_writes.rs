@@ -141,9 +141,9 @@ fn judge(astray: &[Astray], durable_names: &[String]) -> LogState {
     let is_log =
         |name: &str| name.starts_with(LOG) && name.trim_end_matches(".tmp").ends_with(".log");
     let is_proven = |stray: &Astray, file: &str| {
-        let is_later = |name: &&String| is_log(name) && name.as_str() > file;
-        let is_whole = |name: &&String| !name.ends_with(".tmp");
-        stray.is_followed || durable_names.iter().filter(is_whole).any(|name| is_later(&name))
+        let is_later =
+            |name: &String| is_log(name) && !name.ends_with(".tmp") && name.as_str() > file;
+        stray.is_followed || durable_names.iter().any(is_later)
     };
     let mut state = LogState::Intact;
     for stray in astray {
@@ -172,26 +172,17 @@ mod tests {
     #[test]
     fn a_missing_log_write_is_detectable_only_if_durable_data_follows() {
         let names = ["state.redb", "wal-1.log", "wal-2.log.tmp"].map(str::to_owned);
-        let state = |stray| judge(&[stray], &names);
-        assert_eq!(state(astray(Some("wal-1.log"), true, false)), LogState::UndetectableLoss);
-        assert_eq!(state(astray(Some("wal-1.log"), true, true)), LogState::DetectableGap);
-        assert_eq!(
-            state(astray(Some("wal-0.log"), true, false)),
-            LogState::DetectableGap,
-            "a later file proves the gap"
-        );
-        assert_eq!(
-            state(astray(Some("wal-1.log"), false, true)),
-            LogState::Intact,
-            "no data is missing"
-        );
-        assert_eq!(state(astray(Some("wal-1.log.damaged-1"), true, true)), LogState::Intact);
-        assert_eq!(state(astray(None, true, false)), LogState::Intact, "the file is gone");
-        assert_eq!(
-            state(astray(Some("state.redb"), true, false)),
-            LogState::Intact,
-            "the file is not a log"
-        );
+        for (case, file, is_missing, is_followed, state) in [
+            ("the last write", Some("wal-1.log"), true, false, LogState::UndetectableLoss),
+            ("later data", Some("wal-1.log"), true, true, LogState::DetectableGap),
+            ("a later file", Some("wal-0.log"), true, false, LogState::DetectableGap),
+            ("no data is missing", Some("wal-1.log"), false, true, LogState::Intact),
+            ("set aside", Some("wal-1.log.damaged-1"), true, true, LogState::Intact),
+            ("the file is gone", None, true, false, LogState::Intact),
+            ("not a log", Some("state.redb"), true, false, LogState::Intact),
+        ] {
+            assert_eq!(judge(&[astray(file, is_missing, is_followed)], &names), state, "{case}");
+        }
     }
 
     #[test]

@@ -3,9 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use openraft_rt::AsyncRuntime;
-use sim::SimRuntime;
-
 use super::fault_log::Place;
 use crate::dice::Dice;
 use crate::run::cluster::links::{Link, both_directions};
@@ -15,18 +12,16 @@ use crate::step::{Split, Who};
 impl Steps {
     /// Cuts `links` as one fault. After `lasting`, heals the links that no other active cut includes.
     pub(crate) fn cut(&self, links: Vec<Link>, text: String, lasting: Option<Duration>) {
-        let (members, over) = (self.members.clone(), self.over.clone());
+        let (members, over) = (&self.members, self.over.clone());
         let fault = members.log.begin(Place::Network, None, text);
         members.links.hold(fault, &links);
         let Some(lasting) = lasting else { return };
-        drop(SimRuntime::spawn(async move {
-            SimRuntime::sleep(lasting).await;
-            if over.is_raised() || !members.log.lasts(fault) {
-                return;
+        members.after(lasting, move |members| {
+            if !over.is_raised() && members.log.lasts(fault) {
+                members.log.end(fault);
+                members.links.release(fault, |_| true);
             }
-            members.log.end(fault);
-            members.links.release(fault, |_| true);
-        }));
+        });
     }
 
     pub(crate) async fn partition(
