@@ -72,7 +72,6 @@ impl Display for Incident {
 
 #[derive(Debug)]
 pub(crate) struct Member {
-    number: usize,
     command: Vec<String>,
     flags: MemberFlags,
     log: PathBuf,
@@ -95,7 +94,6 @@ impl Member {
     ) -> Self {
         let log = folder.join(format!("log-{number}"));
         Self {
-            number,
             command,
             flags,
             log_lines: LogLines::new(&log),
@@ -107,11 +105,6 @@ impl Member {
             disk: Disk::Healthy,
             incidents: Vec::new(),
         }
-    }
-
-    /// The member's number, starting at 1.
-    pub(crate) fn number(&self) -> usize {
-        self.number
     }
 
     pub(crate) fn state(&self) -> MemberState {

@@ -118,10 +118,9 @@ impl Cluster {
     /// Returns the unexpected exits and shutdown timeouts since the last call, each with the number
     /// of its member.
     pub(crate) fn take_incidents(&mut self) -> Vec<(usize, Incident)> {
-        let of_each = |member: &mut Member| {
-            let number = member.number();
+        let of_each = |(number, member): (usize, &mut Member)| {
             member.take_incidents().into_iter().map(move |incident| (number, incident))
         };
-        self.members.iter_mut().flat_map(of_each).collect()
+        (1..).zip(&mut self.members).flat_map(of_each).collect()
     }
 }

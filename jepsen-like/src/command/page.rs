@@ -33,7 +33,7 @@ pub(super) fn write(settings: &Settings, ran: &Ran) -> io::Result<Verdict> {
     for run in campaign.runs() {
         print_findings(run);
     }
-    let operations = grouped(ran.operations);
+    let operations = grouped(ran.tally.operations);
     say(&format!("{}: {operations} requests; {}", campaign.verdict, written.index.display()));
     Ok(campaign.verdict)
 }
@@ -64,10 +64,10 @@ fn record(settings: &Settings, ran: &Ran) -> Campaign {
     known_etcd_bugs::name(&mut findings, conditions);
     findings.sort_by_key(sort_time);
     let mut verdict = if findings.is_empty() { Verdict::Pass } else { Verdict::Violation };
-    if verdict == Verdict::Pass && ran.acknowledged < ACKNOWLEDGED_MIN {
+    if verdict == Verdict::Pass && ran.tally.acknowledged < ACKNOWLEDGED_MIN {
         let message = format!(
             "too little happened: {} acknowledged writes, at least {ACKNOWLEDGED_MIN} are needed",
-            ran.acknowledged
+            ran.tally.acknowledged
         );
         findings.push(Finding::new("run validity", message));
         verdict = Verdict::Inconclusive;
@@ -84,9 +84,9 @@ fn record(settings: &Settings, ran: &Ran) -> Campaign {
         seed: settings.seed,
         verdict,
         counts: Counts {
-            operations: ran.operations,
-            acknowledged: ran.acknowledged,
-            unknown: ran.unknown,
+            operations: ran.tally.operations,
+            acknowledged: ran.tally.acknowledged,
+            unknown: ran.tally.unknown,
             crashes: kills,
             faults: struck.values().sum(),
             ..Counts::default()

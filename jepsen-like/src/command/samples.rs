@@ -76,7 +76,7 @@ impl Samples {
 
     pub(super) fn series(&self, resource: Resource, member: usize) -> Series {
         let mut last: Option<(u64, u64)> = None;
-        let value = |sample: &Sample| {
+        let mut value = |sample: &Sample| {
             let usage = sample.usage[member - 1]?;
             Some(match resource {
                 Resource::Memory => mebibytes(usage.memory),
@@ -94,18 +94,13 @@ impl Samples {
                 }
             })
         };
-        let times = self.list.iter().map(|sample| sample.at);
-        times.zip(self.list.iter().map(value).collect::<Vec<_>>()).collect()
+        self.list.iter().map(|sample| (sample.at, value(sample))).collect()
     }
 
     /// The last known number of log lines of a member, and the number of requests at that time.
     pub(super) fn log_lines(&self, member: usize) -> (u64, u64) {
-        let last = self
-            .list
-            .iter()
-            .rev()
-            .find_map(|sample| Some((sample.usage[member - 1]?.log_lines, sample.operations)));
-        last.unwrap_or_default()
+        let counts = |it: &Sample| Some((it.usage[member - 1]?.log_lines, it.operations));
+        self.list.iter().rev().find_map(counts).unwrap_or_default()
     }
 
     pub(super) fn charts(&self, limits: &Limits) -> Vec<Chart> {

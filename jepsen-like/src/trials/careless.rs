@@ -4,7 +4,6 @@ use std::cell::Cell;
 use std::future::pending;
 use std::time::Duration;
 
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{WatchCreateRequest, WatchRequest};
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
@@ -115,7 +114,7 @@ impl Calls<'_> {
                 start_revision: self.clients.recorder.knowledge(|known| known.compacted) + 1,
                 ..WatchCreateRequest::default()
             };
-            let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+            let request = WatchRequest::from(create);
             let requests = stream::iter([request]).chain(stream::pending());
             self.hold(client.watch().watch(requests).await.ok()?).await
         };

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use jepsen_like::history::{Event, Micros, Response};
 use jepsen_like::workload::World;
-use reports::{Finding, When, micros};
 use tokio::time::{Instant, sleep};
 
 use super::{LAST_WORDS, Run, TICK};
@@ -18,12 +17,8 @@ impl Run<'_> {
     /// Returns false if the move has failed.
     pub(super) async fn live_move(&mut self) -> bool {
         let Err(problem) = self.move_and_compare().await else { return true };
-        self.add(Finding {
-            rule: "A live move finishes, and keeps the ids of the cluster and its members."
-                .to_owned(),
-            when: Some(When::at(micros(self.started.elapsed()))),
-            ..Finding::new("move", problem.to_string())
-        });
+        let rule = "A live move finishes, and keeps the ids of the cluster and its members.";
+        self.add(self.finding("move", rule, problem.to_string()));
         for number in self.cluster.numbers() {
             self.cluster.member(number).kill_takeover();
         }

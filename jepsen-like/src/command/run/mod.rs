@@ -9,7 +9,7 @@ mod undo;
 use std::io;
 use std::time::Duration;
 
-use jepsen_like::workload::{Mix, Recorder, Rounds, StopSign, Workload};
+use jepsen_like::workload::{Mix, Recorder, Rounds, StopSign, Tally, Workload};
 use reports::{Finding, Verdict, When};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
@@ -44,10 +44,7 @@ pub(super) struct Ran {
     pub(super) backup_statistics: Vec<(String, String)>,
     pub(super) samples: Samples,
     pub(super) length: Duration,
-    pub(super) operations: u64,
-    pub(super) acknowledged: u64,
-    /// Operations with an unknown outcome.
-    pub(super) unknown: u64,
+    pub(super) tally: Tally,
 }
 
 /// An injected fault. Its times are measured from the start of the run.
@@ -143,11 +140,8 @@ pub(super) async fn run(settings: &Settings) -> io::Result<Verdict> {
     // `finish` drops the cluster, which kills all members and removes their data.
     let mut ran = run.finish();
     if settings.is_soak {
-        ran.findings.extend(resource_limits::judge(
-            &ran.samples,
-            settings.members,
-            &settings.limits,
-        ));
+        let exceeded = resource_limits::judge(&ran.samples, settings.members, &settings.limits);
+        ran.findings.extend(exceeded);
     }
     page::write(settings, &ran)
 }
@@ -272,8 +266,11 @@ impl Run<'_> {
     fn look(&mut self) -> io::Result<()> {
         for (member, incident) in self.cluster.take_incidents() {
             if !incident.is_excused() {
-                let words = self.cluster.member(member).last_words(LAST_WORDS);
-                self.report_incident(format!("member {member} {incident}"), words);
+                let rule =
+                    "A member with a working disk runs until SIGTERM, and then ends in time.";
+                let finding = self.finding("process", rule, format!("member {member} {incident}"));
+                let details = self.cluster.member(member).last_words(LAST_WORDS);
+                self.add(Finding { details, ..finding });
             }
             if !self.injector.holds_down(member) {
                 self.cluster.start_member(member)?;
@@ -301,15 +298,10 @@ impl Run<'_> {
         Ok(())
     }
 
-    fn report_incident(&mut self, message: String, details: Vec<String>) {
-        let rule =
-            "A member with a working disk runs until SIGTERM, and then ends in time.".to_owned();
-        self.add(Finding {
-            rule,
-            details,
-            when: Some(When::at(reports::micros(self.started.elapsed()))),
-            ..Finding::new("process", message)
-        });
+    /// A finding at the current time.
+    fn finding(&self, checker: &str, rule: &str, message: String) -> Finding {
+        let when = Some(When::at(reports::micros(self.started.elapsed())));
+        Finding { rule: rule.to_owned(), when, ..Finding::new(checker, message) }
     }
 
     fn add(&mut self, finding: Finding) {
@@ -330,7 +322,6 @@ impl Run<'_> {
     }
 
     fn finish(self) -> Ran {
-        let tally = self.recorder.tally();
         Ran {
             findings: self.findings,
             undecided: self.undecided,
@@ -339,9 +330,7 @@ impl Run<'_> {
             record: self.record,
             backup_statistics: self.backups.iter().flat_map(Backups::statistics).collect(),
             length: self.started.elapsed(),
-            operations: tally.operations,
-            acknowledged: tally.acknowledged,
-            unknown: tally.unknown,
+            tally: self.recorder.tally(),
         }
     }
 }

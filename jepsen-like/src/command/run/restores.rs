@@ -4,7 +4,6 @@ use std::error::Error;
 
 use jepsen_like::history::{Event, History, MaintenanceLine, MaintenanceRecord};
 use jepsen_like::workload::World;
-use reports::{Finding, When, micros};
 
 use super::Run;
 use crate::backups::Coverage;
@@ -14,12 +13,8 @@ const RESTORES_PER_ROUND: usize = 3;
 impl Run<'_> {
     pub(super) async fn restores(&mut self, round: u64, history: &mut History) {
         if let Err(problem) = self.each_restore(round, history).await {
-            self.add(Finding {
-                rule: "The backup job keeps running, and each stored revision can be restored."
-                    .to_owned(),
-                when: Some(When::at(micros(self.started.elapsed()))),
-                ..Finding::new("backup", problem.to_string())
-            });
+            let rule = "The backup job keeps running, and each stored revision can be restored.";
+            self.add(self.finding("backup", rule, problem.to_string()));
         }
     }
 

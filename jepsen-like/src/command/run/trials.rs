@@ -5,7 +5,6 @@ use std::path::Path;
 
 use jepsen_like::dice::Dice;
 use jepsen_like::workload::World;
-use reports::{Finding, When, micros};
 use tokio::time::Instant;
 
 use super::Run;
@@ -55,12 +54,9 @@ impl Run<'_> {
             Ok(()) => Ok(true),
             Err(Failure::Harness(error)) => Err(error),
             Err(Failure::Cluster(problem)) => {
-                self.add(Finding {
-                    rule: "A cluster survives careless clients, and repairs its members by itself."
-                        .to_owned(),
-                    when: Some(When::at(micros(self.started.elapsed()))),
-                    ..Finding::new("trial", problem)
-                });
+                let rule =
+                    "A cluster survives careless clients, and repairs its members by itself.";
+                self.add(self.finding("trial", rule, problem));
                 Ok(false)
             }
         }

@@ -3,7 +3,6 @@
 use std::error::Error;
 
 use jepsen_like::workload::World;
-use reports::{Finding, When, micros};
 use tokio::time::sleep;
 
 use super::Run;
@@ -16,11 +15,8 @@ const ATTEMPTS: usize = 3;
 impl Run<'_> {
     pub(super) async fn undo(&mut self, round: u64) {
         if let Err(problem) = self.attempt_undo(round).await {
-            self.add(Finding {
-                rule: "A confirmed undo sets its prefix back, and changes nothing else.".to_owned(),
-                when: Some(When::at(micros(self.started.elapsed()))),
-                ..Finding::new("undo", problem.to_string())
-            });
+            let rule = "A confirmed undo sets its prefix back, and changes nothing else.";
+            self.add(self.finding("undo", rule, problem.to_string()));
         }
     }
 
