@@ -28,7 +28,7 @@ pub fn check(
     operations: &Operations<'_>,
     committed: Option<&Committed<'_>>,
 ) -> Verdict {
-    let healed = healed(history);
+    let healed = history.healed();
     let Some(acknowledged) = newest(operations, healed) else {
         return Verdict::inconclusive("nothing was acknowledged");
     };
@@ -41,13 +41,6 @@ pub fn check(
         Verdict::Pass
     };
     findings.verdict_or(otherwise)
-}
-
-fn healed(history: &History) -> Option<Micros> {
-    history.events.iter().rev().find_map(|event| match event {
-        Event::Healed { time } => Some(*time),
-        _ => None,
-    })
 }
 
 fn newest(operations: &Operations<'_>, healed: Option<Micros>) -> Option<Acknowledged> {

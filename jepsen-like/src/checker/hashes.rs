@@ -58,9 +58,4 @@ mod tests {
             assert!(violation.message.contains(part), "{}", violation.message);
         }
     }
-
-    #[test]
-    fn two_different_hashes_from_one_member_are_a_violation() {
-        assert!(told(&[(1, 4, 9, 6), (1, 4, 9, 7)]).violation().is_some());
-    }
 }

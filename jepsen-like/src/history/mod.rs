@@ -63,6 +63,11 @@ impl History {
         began.unwrap_or(1)
     }
 
+    /// When all faults ended for the last time.
+    pub(crate) fn healed(&self) -> Option<Micros> {
+        self.events.iter().rfind(|event| matches!(event, Event::Healed { .. })).map(Event::time)
+    }
+
     pub fn push(&mut self, event: Event) {
         self.events.push(event);
     }

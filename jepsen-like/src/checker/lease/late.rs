@@ -91,11 +91,7 @@ fn last_renewal(life: &Life) -> Micros {
 /// The time from which the cluster was stable: all faults had ended, and the last leader had applied an entry of its
 /// term. Only then does a leader know which leases exist, and start their timers. `None` if the faults never ended.
 fn calm(history: &History) -> Option<Micros> {
-    let healed = history.events.iter().rev().find_map(|event| match event {
-        Event::Healed { time } => Some(*time),
-        _ => None,
-    })?;
-    let (mut calm, mut elected) = (healed, None);
+    let (mut calm, mut elected) = (history.healed()?, None);
     for event in &history.events {
         let Event::Observed(seen) = event else { continue };
         match seen.fact {

@@ -113,10 +113,7 @@ impl Watches {
 /// Returns the cutoff time for the liveness check: revisions that were committed by then must reach all watches by the
 /// end of the run. `None` if the run ended too soon after the last fault.
 fn deadline(history: &History, options: &Options) -> Option<Micros> {
-    let healed = history.events.iter().rev().find_map(|event| match event {
-        Event::Healed { time } => Some(*time),
-        _ => None,
-    })?;
+    let healed = history.healed()?;
     let end = history.events.iter().map(Event::time).max()?;
     end.checked_sub(options.watch_grace).filter(|deadline| *deadline >= healed)
 }
