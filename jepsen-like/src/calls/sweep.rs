@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::*;
 use futures_util::future::join_all;
 use prost::Message;
@@ -86,7 +85,7 @@ pub(super) fn draft(method: &str, request: &impl Message, user: &str) -> Draft {
 }
 
 pub(super) fn watch(create: WatchCreateRequest) -> Draft {
-    draft("Watch", &WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }, ROOT)
+    draft("Watch", &WatchRequest::from(create), ROOT)
 }
 
 fn reads(store: &Store) -> Vec<Draft> {

@@ -3,7 +3,6 @@
 use detcd_api::Error;
 use detcd_api::authpb::Permission;
 use detcd_api::authpb::permission::Type;
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::*;
 use detcd_api::mvccpb::{Event, KeyValue};
 use detcd_api::v3electionpb::{
@@ -267,7 +266,7 @@ fn a_lease_with_a_reused_id_lives_for_its_ttl() {
 fn may_get(responses: impl Iterator<Item = (i64, bool)>) -> bool {
     let (key, fragment) = ("a".into(), true);
     let create = WatchCreateRequest { key, start_revision: 1, fragment, ..Default::default() };
-    let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+    let request = WatchRequest::from(create);
     let response = WatchResponse { header: header(3), ..Default::default() };
     let event = |(version, fragment)| {
         let events = vec![Event { kv: Some(kv(version)), ..Default::default() }];

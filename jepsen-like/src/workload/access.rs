@@ -141,19 +141,11 @@ impl<W: World> Administrator<W> {
             self.session.recorder().access(record);
             let ended =
                 self.session.machine().timeout(PATIENCE, change(&client, user, permits)).await;
-            let record = match ended {
-                Ok(Ok(())) => AccessRecord::Done { change: count },
-                Ok(Err(status)) => {
-                    self.session.looked_at(&status);
-                    match end_of(&status) {
-                        End::Fail(_) => AccessRecord::Refused { change: count },
-                        End::Info(_) => continue,
-                    }
-                }
-                Err(_elapsed) => {
-                    self.session.leave(member);
-                    continue;
-                }
+            let Some(answer) = self.session.note_end(member, ended) else { continue };
+            let record = match answer.map_err(|status| end_of(&status)) {
+                Ok(()) => AccessRecord::Done { change: count },
+                Err(End::Fail(_)) => AccessRecord::Refused { change: count },
+                Err(End::Info(_)) => continue,
             };
             self.session.recorder().access(record);
         }

@@ -103,14 +103,12 @@ fn compare(compare: &Compare) -> rpc::Compare {
 }
 
 fn request_op(op: &RequestOp) -> rpc::RequestOp {
-    use rpc::request_op::Request;
-    let request = match op {
-        RequestOp::Range(request) => Request::RequestRange(range(request)),
-        RequestOp::Put(request) => Request::RequestPut(put(request)),
-        RequestOp::DeleteRange(request) => Request::RequestDeleteRange(delete_range(request)),
-        RequestOp::Txn(request) => Request::RequestTxn(txn(request)),
-    };
-    rpc::RequestOp { request: Some(request) }
+    match op {
+        RequestOp::Range(request) => range(request).into(),
+        RequestOp::Put(request) => put(request).into(),
+        RequestOp::DeleteRange(request) => delete_range(request).into(),
+        RequestOp::Txn(request) => txn(request).into(),
+    }
 }
 
 pub fn header(header: Option<&rpc::ResponseHeader>) -> Header {

@@ -299,14 +299,14 @@ mod tests {
 
     use super::*;
 
-    fn requests(mix: &Mix, count: u64) -> Vec<Request> {
+    pub(super) fn generator(op: OpId, knowledge: &Knowledge) -> Generator<'_> {
+        let source = Streams::new(1).source(Stream::Workload, &format!("op {op}"));
+        Generator::new(Dice::new(source), op, 8, knowledge)
+    }
+
+    fn requests(mix: &Mix) -> Vec<Request> {
         let knowledge = Knowledge { revision: 500, compacted: 300, ..Knowledge::default() };
-        (1..=count)
-            .map(|op| {
-                let source = Streams::new(1).source(Stream::Workload, &format!("op {op}"));
-                Generator::new(Dice::new(source), op, 8, &knowledge).request(mix)
-            })
-            .collect()
+        (1..=2_000).map(|op| generator(op, &knowledge).request(mix)).collect()
     }
 
     fn values(ops: &[RequestOp], out: &mut Vec<Blob>) {
@@ -323,32 +323,15 @@ mod tests {
     }
 
     #[test]
-    fn exactly_the_request_types_of_the_mix_are_generated() {
-        let kinds: BTreeSet<u8> = requests(&Mix::MIXED, 2_000)
-            .iter()
-            .map(|request| match request {
-                Request::Range(_) => 0,
-                Request::Put(_) => 1,
-                Request::DeleteRange(_) => 2,
-                Request::Txn(_) => 3,
-                Request::Compact(_) => 4,
-                Request::Lease(_) | Request::Lock(_) => 5,
-            })
-            .collect();
-        assert_eq!(kinds.len(), 5);
-        let compactions = requests(&Mix::READS, 2_000);
-        assert!(!compactions.iter().any(|request| matches!(request, Request::Compact(_))));
+    fn a_request_type_without_weight_is_not_generated() {
+        assert!(!requests(&Mix::READS).iter().any(|it| matches!(it, Request::Compact(_))));
     }
 
     #[test]
     fn no_compaction_overtakes_the_watch_of_all_keys() {
         let highest = |watched| {
             let knowledge = Knowledge { revision: 500, watched, ..Knowledge::default() };
-            let compact = |op| {
-                let source = Streams::new(1).source(Stream::Workload, &format!("op {op}"));
-                Generator::new(Dice::new(source), op, 8, &knowledge).compact().revision
-            };
-            (0..200_u64).map(compact).max()
+            (0..200).map(|op| generator(op, &knowledge).compact().revision).max()
         };
         assert_eq!(highest(None), Some(500));
         assert_eq!(highest(Some(470)), Some(470));
@@ -357,7 +340,7 @@ mod tests {
     #[test]
     fn no_value_is_written_twice() {
         let mut written = Vec::new();
-        for request in requests(&Mix::MIXED, 2_000) {
+        for request in requests(&Mix::MIXED) {
             match request {
                 Request::Put(put) if !put.ignore_value => written.push(put.value),
                 Request::Txn(txn) => {

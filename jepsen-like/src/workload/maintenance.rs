@@ -133,17 +133,7 @@ impl<W: World> MaintenanceSession<W> {
         let client = self.session.caller(self.member, PATIENCE).await?;
         let patience = patience + self.session.machine().slack();
         let answer = self.session.machine().timeout(patience, question(client)).await;
-        match answer {
-            Ok(Ok(answer)) => Some(answer),
-            Ok(Err(status)) => {
-                self.session.looked_at(&status);
-                None
-            }
-            Err(_elapsed) => {
-                self.session.leave(self.member);
-                None
-            }
-        }
+        self.session.note_end(self.member, answer)?.ok()
     }
 
     fn recorder(&self) -> &Recorder {

@@ -58,16 +58,11 @@ impl<W: World> Operator<W> {
         let Some(client) = self.session.caller(via, CONNECT_PATIENCE).await else {
             return Asked::Unknown;
         };
-        match self.session.machine().timeout(PATIENCE, send(&client, ask)).await {
-            Ok(Ok(members)) => Asked::Done(members),
-            Ok(Err(status)) => {
-                self.session.looked_at(&status);
-                refusal(&status).map_or(Asked::Unknown, Asked::Refused)
-            }
-            Err(_elapsed) => {
-                self.session.leave(via);
-                Asked::Unknown
-            }
+        let ended = self.session.machine().timeout(PATIENCE, send(&client, ask)).await;
+        match self.session.note_end(via, ended) {
+            Some(Ok(members)) => Asked::Done(members),
+            Some(Err(status)) => refusal(&status).map_or(Asked::Unknown, Asked::Refused),
+            None => Asked::Unknown,
         }
     }
 
@@ -87,17 +82,8 @@ impl<W: World> Operator<W> {
         let mut cluster = client.cluster();
         let asking = cluster.member_list(request);
         let patience = LIST_PATIENCE + self.session.machine().slack();
-        match self.session.machine().timeout(patience, asking).await {
-            Ok(Ok(reply)) => Some(reply.into_inner().members),
-            Ok(Err(status)) => {
-                self.session.looked_at(&status);
-                None
-            }
-            Err(_elapsed) => {
-                self.session.leave(via);
-                None
-            }
-        }
+        let ended = self.session.machine().timeout(patience, asking).await;
+        Some(self.session.note_end(via, ended)?.ok()?.into_inner().members)
     }
 }
 

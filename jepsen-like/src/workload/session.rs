@@ -15,7 +15,7 @@ use super::range_stream;
 use super::recorder::Recorder;
 use super::refusal::{End, end_of, unsettled};
 use super::version::Version;
-use super::world::{Channel, WINDOW_BYTES, World};
+use super::world::{Channel, Elapsed, WINDOW_BYTES, World};
 use crate::history::{
     ClientId, Info, InfoKind, MemberId, OpId, Refusal, RefusalKind, Request, Response,
 };
@@ -222,6 +222,16 @@ impl<W: World> Session<W> {
             self.token = authenticate(&self.machine, channel, self.login.as_ref(), patience).await;
         }
         self.token.clone()
+    }
+
+    /// Learns from the error or the timeout of a request to `member`. Returns `None` after a timeout.
+    pub(super) fn note_end<T>(
+        &mut self,
+        member: usize,
+        ended: Result<Result<T, Status>, Elapsed>,
+    ) -> Option<Result<T, Status>> {
+        let answer = ended.inspect_err(|_| self.leave(member)).ok()?;
+        Some(answer.inspect_err(|status| _ = self.looked_at(status)))
     }
 
     /// If the server rejected the token as expired, outdated or missing, drops the token and returns true.

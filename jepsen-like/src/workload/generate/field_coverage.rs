@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 
 use prost_reflect::prost::Message as _;
-use prost_reflect::{DescriptorPool, DynamicMessage, Kind, MessageDescriptor, Value};
-use sim_random::{Stream, Streams};
+use prost_reflect::{DynamicMessage, Kind, MessageDescriptor, Value};
 
-use super::Generator;
-use crate::dice::Dice;
+use super::tests::generator;
+use crate::calls::methods::POOL;
 use crate::history::Request;
 use crate::workload::{Knowledge, Mix, convert};
 
@@ -46,16 +45,14 @@ fn drawn(message: &DynamicMessage, names: &mut BTreeSet<String>) {
 
 #[test]
 fn every_field_of_the_kv_service_is_drawn() {
-    let pool = DescriptorPool::decode(detcd_api::DESCRIPTORS).unwrap();
-    let service = pool.get_service_by_name("etcdserverpb.KV").unwrap();
+    let service = POOL.get_service_by_name("etcdserverpb.KV").unwrap();
     let (mut all, mut seen) = (BTreeSet::new(), BTreeSet::new());
     service.methods().for_each(|method| declared(&method.input(), &mut all));
 
     let knowledge =
         Knowledge { revision: 500, compacted: 300, leases: vec![7], ..Knowledge::default() };
     for op in 1..=3_000 {
-        let dice = Dice::new(Streams::new(1).source(Stream::Workload, &format!("op {op}")));
-        let (name, bytes) = match Generator::new(dice, op, 8, &knowledge).request(&Mix::MIXED) {
+        let (name, bytes) = match generator(op, &knowledge).request(&Mix::MIXED) {
             Request::Range(it) => ("Range", convert::range(&it).encode_to_vec()),
             Request::Put(it) => ("Put", convert::put(&it).encode_to_vec()),
             Request::DeleteRange(it) => ("DeleteRange", convert::delete_range(&it).encode_to_vec()),
