@@ -232,33 +232,25 @@ impl Observed {
     }
 
     fn trace(&self, member: usize, observation: &Observation) {
-        let member = Value::from(member as u64);
-        let trace = self.world.trace();
-        match observation {
+        let (trace, member) = (self.world.trace(), || ("member", Value::from(member as u64)));
+        let one = |kind, name, value: u64| trace.event(kind, &[member(), (name, value.into())]);
+        let two = |kind, fields: [(&'static str, u64); 2]| {
+            let [a, b] = fields.map(|(name, value)| (name, Value::from(value)));
+            trace.event(kind, &[member(), a, b]);
+        };
+        match *observation {
             Observation::Role { term, is_leader, .. } => {
-                let leads = u64::from(*is_leader);
-                trace.event(
-                    "role",
-                    &[("member", member), ("term", (*term).into()), ("leads", leads.into())],
-                );
+                two("role", [("term", term), ("leads", is_leader.into())]);
             }
-            Observation::Applied { index, digest, .. } => trace.event(
-                "applied",
-                &[("member", member), ("index", (*index).into()), ("digest", (*digest).into())],
-            ),
-            Observation::Restored { index, digest, .. } => trace.event(
-                "restored",
-                &[("member", member), ("index", (*index).into()), ("digest", (*digest).into())],
-            ),
-            Observation::SnapshotInstalled { index, .. } => {
-                trace.event("installed", &[("member", member), ("index", (*index).into())]);
+            Observation::Applied { index, digest, .. } => {
+                two("applied", [("index", index), ("digest", digest)]);
             }
-            Observation::Started { applied, .. } => {
-                trace.event("started", &[("member", member), ("applied", (*applied).into())]);
+            Observation::Restored { index, digest, .. } => {
+                two("restored", [("index", index), ("digest", digest)]);
             }
-            Observation::Durable { index, .. } => {
-                trace.event("durable", &[("member", member), ("index", (*index).into())]);
-            }
+            Observation::SnapshotInstalled { index, .. } => one("installed", "index", index),
+            Observation::Started { applied, .. } => one("started", "applied", applied),
+            Observation::Durable { index, .. } => one("durable", "index", index),
             // These observations are not traced. They are frequent, and the other events are enough to detect a
             // difference between two runs.
             Observation::Appended { .. }
@@ -267,25 +259,19 @@ impl Observed {
             | Observation::ReadGranted { .. }
             | Observation::ReadAsked
             | Observation::ReadAnswered { .. } => {}
-            Observation::Truncated { index, .. } => {
-                trace.event("truncated", &[("member", member), ("index", (*index).into())]);
+            Observation::Truncated { index, .. } => one("truncated", "index", index),
+            Observation::Acknowledged { term, leader } => {
+                two("acknowledged", [("term", term), ("leader", leader)]);
             }
-            Observation::Acknowledged { term, leader } => trace.event(
-                "acknowledged",
-                &[("member", member), ("term", (*term).into()), ("leader", (*leader).into())],
-            ),
             Observation::SnapshotBuilt { index, .. } | Observation::Purged { index, .. } => {
-                trace.event("snapshot", &[("member", member), ("index", (*index).into())]);
+                one("snapshot", "index", index);
             }
-            Observation::Membership { index, .. } => {
-                trace.event("membership", &[("member", member), ("index", (*index).into())]);
+            Observation::Membership { index, .. } => one("membership", "index", index),
+            Observation::Voted { term, candidate } => {
+                two("voted", [("term", term), ("candidate", candidate)]);
             }
-            Observation::Voted { term, candidate } => trace.event(
-                "voted",
-                &[("member", member), ("term", (*term).into()), ("candidate", (*candidate).into())],
-            ),
-            Observation::Failed { reason } => {
-                trace.event("failed", &[("member", member), ("reason", Value::Text(reason))]);
+            Observation::Failed { ref reason } => {
+                trace.event("failed", &[member(), ("reason", Value::Text(reason))]);
             }
         }
     }

@@ -79,18 +79,12 @@ pub enum Farewell {
 /// The network of a run; clones share it.
 #[derive(Debug, Clone)]
 pub struct SimNetwork {
-    shared: Arc<Shared>,
-}
-
-#[derive(Debug)]
-struct Shared {
-    state: Mutex<State>,
+    state: Arc<Mutex<State>>,
 }
 
 impl SimNetwork {
     pub fn new(streams: Streams, trace: Trace, options: NetworkOptions) -> Self {
-        let state = State::new(streams, trace, options);
-        Self { shared: Arc::new(Shared { state: Mutex::new(state) }) }
+        Self { state: Arc::new(Mutex::new(State::new(streams, trace, options))) }
     }
 
     /// Adds a host, reachable by name and address. Without `link`, it uses the network's default link.
@@ -207,7 +201,7 @@ impl SimNetwork {
     /// Changes the state, and wakes tasks after the state is consistent and unlocked.
     fn update<T>(&self, change: impl FnOnce(&mut State, &mut Wakers) -> T) -> T {
         let mut wakers = Wakers::default();
-        let mut state = self.shared.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         state.now = context::true_nanos();
         let value = change(&mut state, &mut wakers);
         drop(state);

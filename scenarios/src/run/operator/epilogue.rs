@@ -45,27 +45,15 @@ impl Epilogue<'_> {
             done.push(self.perform("undo", Actor::Undo.description(), undoing).await);
         }
         let is_last = !cluster.has(Actor::Takeover) && cluster.mistake.is_none();
-        if let Some(site) = self
-            .site
-            .clone()
-            .filter(|_| is_last && cluster.speeds.is_default() && cluster.has(Actor::Undo))
-        {
+        let may_lose = is_last && cluster.speeds.is_default() && cluster.has(Actor::Undo);
+        if let Some(site) = self.site.clone().filter(|_| may_lose) {
             let losing = async {
                 self.disable_auth().await?;
-                site.client
-                    .host()
-                    .spawn(undo::lose_cluster(site.clone()))
-                    .await
-                    .expect("the job does not panic")
+                let job = site.client.host().spawn(undo::lose_cluster(site.clone()));
+                job.await.expect("the job does not panic")
             };
-            done.push(
-                self.perform(
-                    "stored changes",
-                    "the cluster was lost while changes were stored".to_owned(),
-                    losing,
-                )
-                .await,
-            );
+            let description = "the cluster was lost while changes were stored".to_owned();
+            done.push(self.perform("stored changes", description, losing).await);
         }
         if cluster.has(Actor::Takeover) {
             let client = members.client("takeover");

@@ -5,7 +5,6 @@
 //! the members shows whether the change happened. This list must contain every acknowledged change.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use detcd_api::Error;
@@ -24,6 +23,7 @@ use crate::run::cluster::members::Members;
 use crate::run::cluster::quorum;
 use crate::run::cluster::roster;
 use crate::run::script_time::moment;
+use crate::run::shared::Shared;
 use crate::step::MembershipChangeKind;
 use crate::workload::{Ask, Asked, Operator, StopSign};
 
@@ -99,22 +99,22 @@ pub(crate) struct Changes {
     findings: Findings,
     /// How soon a removed follower must stop.
     removal_limit: Duration,
-    inner: Arc<Mutex<Inner>>,
+    inner: Shared<Inner>,
 }
 
 impl Changes {
     pub(crate) fn new(members: Members, findings: Findings, cluster: &ClusterPlan) -> Self {
         let (world, removal_limit) = (members.world.clone(), prompt_removal::time_limit(cluster));
-        Self { world, members, findings, removal_limit, inner: Arc::default() }
+        Self { world, members, findings, removal_limit, inner: Shared::default() }
     }
 
     pub(crate) fn order(&self, order: Order) {
-        self.lock().orders.push_back(order);
+        self.inner.lock().orders.push_back(order);
     }
 
     /// Discards the changes that have not started, and closes the queue.
     pub(crate) fn drop_orders(&self) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let orders = std::mem::take(&mut inner.orders);
         inner.is_over = true;
         drop(inner);
@@ -138,7 +138,7 @@ impl Changes {
                 |member| matches!(ask, Ask::Promote(id) if members.id(member) == Some(*id));
             return members.all().any(|member| is_meant(member) && is_broken(member));
         }
-        if !self.lock().is_over {
+        if !self.inner.lock().is_over {
             return false;
         }
         let is_let_go = |member| matches!(ask, Ask::Remove(id) if members.id(member) == Some(*id));
@@ -146,7 +146,7 @@ impl Changes {
         match error {
             Error::Unhealthy | Error::MemberNotEnoughStarted => members.all().any(is_gone),
             Error::TooManyLearners => {
-                let expected = self.lock().expected.clone();
+                let expected = self.inner.lock().expected.clone();
                 expected.is_some_and(|all| all.into_values().any(|is_learner| is_learner))
             }
             _ => false,
@@ -155,32 +155,28 @@ impl Changes {
 
     /// Whether no membership change is queued or in progress.
     pub(crate) fn is_idle(&self) -> bool {
-        let inner = self.lock();
+        let inner = self.inner.lock();
         inner.orders.is_empty() && !inner.is_busy
     }
 
     /// If the operator is waiting out a request with an unknown outcome, the time when that wait ends.
     pub(crate) fn waits_until(&self) -> Option<Duration> {
-        self.lock().waits_until
+        self.inner.lock().waits_until
     }
 
     async fn wait_until(&self, until: Duration) {
-        self.lock().waits_until = Some(until);
+        self.inner.lock().waits_until = Some(until);
         self.world.until(until).await;
-        self.lock().waits_until = None;
+        self.inner.lock().waits_until = None;
     }
 
     /// Compares a member list with the expected membership. Returns a description if they differ.
     pub(crate) fn differs(&self, members: &[Member]) -> Option<String> {
-        let expected = self.lock().expected.clone()?;
+        let expected = self.inner.lock().expected.clone()?;
         let listed = by_id(members);
-        (listed != expected).then(|| {
-            format!(
-                "the member list is {}, expected {}",
-                self.words(&listed),
-                self.words(&expected)
-            )
-        })
+        let is_different = listed != expected;
+        let (listed, expected) = (self.words(&listed), self.words(&expected));
+        is_different.then(|| format!("the member list is {listed}, expected {expected}"))
     }
 
     fn words(&self, members: &BTreeMap<u64, bool>) -> String {
@@ -191,17 +187,13 @@ impl Changes {
         members.iter().map(word).collect::<Vec<_>>().join(", ")
     }
 
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Executes the queued changes until `stop` is set.
     pub(crate) async fn run(self, operator: Operator, stop: StopSign) {
         let source = self.world.streams().source(Stream::Workload, "operator");
         let mut working = ChangeExecutor { changes: self, operator, dice: Dice::new(source), stop };
         while !working.stop.is_raised() {
             let next = {
-                let mut inner = working.changes.lock();
+                let mut inner = working.changes.inner.lock();
                 let next = inner.orders.pop_front();
                 inner.is_busy = next.is_some();
                 next
@@ -341,10 +333,7 @@ impl ChangeExecutor {
         }
         let (findings, limit) = (self.changes.findings.clone(), self.changes.removal_limit);
         drop(SimRuntime::spawn(prompt_removal::check(members.clone(), findings, member, limit)));
-        drop(SimRuntime::spawn(async move {
-            SimRuntime::sleep(FAREWELL).await;
-            members.endpoints.remove(member);
-        }));
+        members.after(FAREWELL, move |members| members.endpoints.remove(member));
     }
 
     async fn promote(&mut self, member: usize) -> Option<End> {
@@ -479,7 +468,7 @@ impl ChangeExecutor {
     fn note(&self, members: &[Member]) {
         let urls = members.iter().map(|member| member.peer_ur_ls.clone()).collect();
         self.changes.members.cluster.note_members(urls);
-        self.changes.lock().expected = Some(by_id(members));
+        self.changes.inner.lock().expected = Some(by_id(members));
     }
 }
 
