@@ -8,35 +8,30 @@
 //! may already use a newer configuration. So the checker accepts a quorum of the configuration in force at the entry's
 //! index, or of any later configuration.
 
+use super::Report;
 use super::reported_state::Known;
-use super::{Property, Report};
 use crate::history::MemberId;
 use crate::observation::{Fact, LogId, Observation, Role};
 
-#[derive(Debug, Default)]
-pub(super) struct CommittedOnQuorum;
-
-impl Property for CommittedOnQuorum {
-    fn look(&mut self, seen: &Observation, known: &Known, report: &mut Report<'_>) {
-        let Fact::Committed { last } = &seen.fact else { return };
-        let leader = known.of(seen.member);
-        if leader.role != Some(Role::Leader) {
-            return;
-        }
-        // The configuration in force at `last` may be unknown; then there is nothing to check.
-        let before = leader.configurations.iter().rposition(|it| it.index <= last.index);
-        let Some(before) = before else { return };
-        let in_force = &leader.configurations[before..];
-        let holds = |voter: MemberId| holds(known.durable(voter), *last);
-        if in_force.iter().all(|configuration| configuration.lacks(holds).is_some())
-            && let Some((holding, of)) = in_force[0].lacks(holds)
-        {
-            let text = format!(
-                "it leads term {} and committed index {}, which is durable on {holding} of {of} voters",
-                leader.term, last.index
-            );
-            report("COMMITTED_ON_QUORUM", text);
-        }
+pub(super) fn look(seen: &Observation, known: &Known, report: &mut Report<'_>) {
+    let Fact::Committed { last } = &seen.fact else { return };
+    let leader = known.of(seen.member);
+    if leader.role != Some(Role::Leader) {
+        return;
+    }
+    // The configuration in force at `last` may be unknown; then there is nothing to check.
+    let before = leader.configurations.iter().rposition(|it| it.index <= last.index);
+    let Some(before) = before else { return };
+    let in_force = &leader.configurations[before..];
+    let holds = |voter: MemberId| holds(known.durable(voter), *last);
+    if in_force.iter().all(|configuration| configuration.lacks(holds).is_some())
+        && let Some((holding, of)) = in_force[0].lacks(holds)
+    {
+        let text = format!(
+            "it leads term {} and committed index {}, which is durable on {holding} of {of} voters",
+            leader.term, last.index
+        );
+        report("COMMITTED_ON_QUORUM", text);
     }
 }
 

@@ -13,21 +13,16 @@
 //! restarts (`COMMITTED_KEPT`, or the log's own checksums) or at the end of the run
 //! ([`durability`](super::super::durability), `LOST`).
 
+use super::Report;
 use super::reported_state::Known;
-use super::{Property, Report};
 use crate::observation::{Fact, Observation};
 
-#[derive(Debug, Default)]
-pub(super) struct DurableBytes;
-
-impl Property for DurableBytes {
-    fn look(&mut self, seen: &Observation, _known: &Known, report: &mut Report<'_>) {
-        let Fact::AtRisk { last, file, from } = &seen.fact else { return };
-        let text = format!(
-            "it reports its log as durable up to index {} of term {}, and a loss of power might \
-             take {file} from byte {from} on",
-            last.index, last.term
-        );
-        report("DURABLE_BYTES", text);
-    }
+pub(super) fn look(seen: &Observation, _known: &Known, report: &mut Report<'_>) {
+    let Fact::AtRisk { last, file, from } = &seen.fact else { return };
+    let text = format!(
+        "it reports its log as durable up to index {} of term {}, and a loss of power might \
+         take {file} from byte {from} on",
+        last.index, last.term
+    );
+    report("DURABLE_BYTES", text);
 }

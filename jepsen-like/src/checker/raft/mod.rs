@@ -83,6 +83,16 @@ trait Property: Debug + Send {
     fn look(&mut self, seen: &Observation, known: &Known, report: &mut Report<'_>);
 }
 
+/// A property that needs no state other than [`Known`].
+#[derive(Debug)]
+struct Stateless(fn(&Observation, &Known, &mut Report<'_>));
+
+impl Property for Stateless {
+    fn look(&mut self, seen: &Observation, known: &Known, report: &mut Report<'_>) {
+        (self.0)(seen, known, report);
+    }
+}
+
 /// Checks Raft's invariants on the facts that members report. The facts must be passed in chronological order.
 #[derive(Debug)]
 pub struct Invariants {
@@ -104,16 +114,16 @@ fn properties() -> Vec<Box<dyn Property>> {
         Box::<log_matching::LogMatching>::default(),
         Box::<state_machine_safety::StateMachineSafety>::default(),
         Box::<committed_immutable::CommittedImmutable>::default(),
-        Box::<durable_bytes::DurableBytes>::default(),
-        Box::<committed_on_quorum::CommittedOnQuorum>::default(),
+        Box::new(Stateless(durable_bytes::look)),
+        Box::new(Stateless(committed_on_quorum::look)),
         Box::<commit_in_term::CommitInTerm>::default(),
         Box::<committed_kept::CommittedKept>::default(),
         Box::<configuration::Configurations>::default(),
         Box::<single_step_change::SingleStepChange>::default(),
-        Box::<monotonic_commit::MonotonicCommit>::default(),
-        Box::<monotonic_applied::MonotonicApplied>::default(),
-        Box::<monotonic_snapshot::MonotonicSnapshot>::default(),
-        Box::<snapshot_matches_log::SnapshotMatchesLog>::default(),
+        Box::new(Stateless(monotonic_commit::look)),
+        Box::new(Stateless(monotonic_applied::look)),
+        Box::new(Stateless(monotonic_snapshot::look)),
+        Box::new(Stateless(snapshot_matches_log::look)),
         Box::<state_ordering::StateOrdering>::default(),
         Box::<read_index::ReadIndex>::default(),
     ]

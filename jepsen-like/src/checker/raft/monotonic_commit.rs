@@ -2,20 +2,15 @@
 //! state; openraft, tests-turmoil, `monotonic_commit`). Members report Raft's own commit index when
 //! Raft passes it to the log, before the entries are applied.
 
+use super::Report;
 use super::reported_state::Known;
-use super::{Property, Report};
 use crate::observation::{Fact, Observation};
 
-#[derive(Debug, Default)]
-pub(super) struct MonotonicCommit;
-
-impl Property for MonotonicCommit {
-    fn look(&mut self, seen: &Observation, known: &Known, report: &mut Report<'_>) {
-        let Fact::Committed { last } = &seen.fact else { return };
-        let before = known.of(seen.member).committed;
-        if last.index < before {
-            let text = format!("its committed index went back from {before} to {}", last.index);
-            report("MONOTONIC_COMMIT", text);
-        }
+pub(super) fn look(seen: &Observation, known: &Known, report: &mut Report<'_>) {
+    let Fact::Committed { last } = &seen.fact else { return };
+    let before = known.of(seen.member).committed;
+    if last.index < before {
+        let text = format!("its committed index went back from {before} to {}", last.index);
+        report("MONOTONIC_COMMIT", text);
     }
 }

@@ -3,28 +3,23 @@
 //! purged. The state that a member recovers at startup counts as a snapshot. If a member's disk is damaged or replaced,
 //! the checker forgets the member's earlier snapshots.
 
+use super::Report;
 use super::reported_state::Known;
-use super::{Property, Report};
 use crate::observation::{Fact, Observation};
 
-#[derive(Debug, Default)]
-pub(super) struct MonotonicSnapshot;
-
-impl Property for MonotonicSnapshot {
-    fn look(&mut self, seen: &Observation, known: &Known, report: &mut Report<'_>) {
-        let before = known.of(seen.member).snapshot;
-        match &seen.fact {
-            Fact::Snapshot { last, .. } if last.index < before => {
-                let text = format!("its snapshot went back from index {before} to {}", last.index);
-                report("MONOTONIC_SNAPSHOT", text);
-            }
-            Fact::Started { applied, .. } if *applied < before => {
-                let text = format!(
-                    "it starts with the state of index {applied}, and had a snapshot of index {before}"
-                );
-                report("MONOTONIC_SNAPSHOT", text);
-            }
-            _ => {}
+pub(super) fn look(seen: &Observation, known: &Known, report: &mut Report<'_>) {
+    let before = known.of(seen.member).snapshot;
+    match &seen.fact {
+        Fact::Snapshot { last, .. } if last.index < before => {
+            let text = format!("its snapshot went back from index {before} to {}", last.index);
+            report("MONOTONIC_SNAPSHOT", text);
         }
+        Fact::Started { applied, .. } if *applied < before => {
+            let text = format!(
+                "it starts with the state of index {applied}, and had a snapshot of index {before}"
+            );
+            report("MONOTONIC_SNAPSHOT", text);
+        }
+        _ => {}
     }
 }

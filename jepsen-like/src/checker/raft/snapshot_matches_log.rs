@@ -3,25 +3,20 @@
 //!
 //! Members report only the end of their log. So the checker sees a conflict only if that end has an earlier term.
 
+use super::Report;
 use super::reported_state::Known;
-use super::{Property, Report};
 use crate::observation::{Fact, Observation};
 
-#[derive(Debug, Default)]
-pub(super) struct SnapshotMatchesLog;
-
-impl Property for SnapshotMatchesLog {
-    fn look(&mut self, seen: &Observation, known: &Known, report: &mut Report<'_>) {
-        if let Fact::Snapshot { last, installed: true } = &seen.fact
-            && let Some(end) = known.of(seen.member).last
-            && end.index >= last.index
-            && end.term < last.term
-        {
-            let text = format!(
-                "it installed a snapshot up to index {} of term {}, but its log still ends with index {} of term {}",
-                last.index, last.term, end.index, end.term
-            );
-            report("SNAPSHOT_MATCHES_LOG", text);
-        }
+pub(super) fn look(seen: &Observation, known: &Known, report: &mut Report<'_>) {
+    if let Fact::Snapshot { last, installed: true } = &seen.fact
+        && let Some(end) = known.of(seen.member).last
+        && end.index >= last.index
+        && end.term < last.term
+    {
+        let text = format!(
+            "it installed a snapshot up to index {} of term {}, but its log still ends with index {} of term {}",
+            last.index, last.term, end.index, end.term
+        );
+        report("SNAPSHOT_MATCHES_LOG", text);
     }
 }
