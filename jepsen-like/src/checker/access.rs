@@ -6,14 +6,14 @@
 //! effect at any moment after its call, or never. If several orders are possible, one that explains the operation is
 //! enough.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 use detcd_api::Error;
 
 use super::{Findings, Verdict, Violation};
 use crate::history::{
-    AccessRecord, ChangeId, Event, History, Micros, OpId, Operation, Operations, Outcome,
-    RefusalKind, Request, Seconds, UserId,
+    AccessRecord, ChangeId, Event, History, Micros, Operation, Operations, Outcome, RefusalKind,
+    Request, Seconds, UserId,
 };
 
 const CHECKER: &str = "access";
@@ -37,7 +37,7 @@ struct Change {
 type Changes = Vec<Change>;
 
 pub fn check(history: &History, operations: &Operations<'_>) -> Verdict {
-    let users = users(history);
+    let users = history.users();
     let changes = changes(history);
     let mut findings = Findings::default();
     let (mut admitted, mut denied) = (0, 0);
@@ -60,8 +60,8 @@ pub fn check(history: &History, operations: &Operations<'_>) -> Verdict {
         } else {
             denied += 1
         }
-        let possible = possible(changes.get(user).map_or(&[], Vec::as_slice), operation.call, end);
-        if !possible.contains(&is_admitted) {
+        let of_user = changes.get(user).map_or(&[][..], Vec::as_slice);
+        if !is_possible(of_user, is_admitted, operation.call, end) {
             let (guarantee, what) = match is_admitted {
                 true => ("NOT_ADMITTED_UNPERMITTED", "admitted, although it was denied"),
                 false => ("NOT_DENIED_PERMITTED", "denied, although it was permitted"),
@@ -82,19 +82,6 @@ pub fn check(history: &History, operations: &Operations<'_>) -> Verdict {
         return Verdict::inconclusive(reason);
     }
     findings.verdict()
-}
-
-fn users(history: &History) -> HashMap<OpId, UserId> {
-    let lines = history.events.iter().filter_map(|event| match event {
-        Event::Access(line) => Some(&line.record),
-        _ => None,
-    });
-    lines
-        .filter_map(|record| match record {
-            AccessRecord::As { op, user } => Some((*op, *user)),
-            _ => None,
-        })
-        .collect()
 }
 
 fn changes(history: &History) -> BTreeMap<UserId, Changes> {
@@ -143,28 +130,21 @@ fn decided(operation: &Operation<'_>) -> Option<(Micros, bool)> {
     }
 }
 
-/// The values that the permission may have had during the operation: `true` for granted, `false` for denied.
-fn possible(changes: &[Change], call: Micros, end: Micros) -> Vec<bool> {
+/// Whether the user may have had the permission (`permits`), or may have lacked it, during the operation.
+fn is_possible(changes: &[Change], permits: bool, call: Micros, end: Micros) -> bool {
     let first = Change { call: 0, end: Some(0), permits: false };
     let over = |change: &Change| {
         let Some(ended) = change.end else { return false };
-        let later = |other: &&Change| other.call > ended && other.end.is_some_and(|end| end < call);
-        changes.iter().any(|other| later(&other))
+        changes.iter().any(|other| other.call > ended && other.end.is_some_and(|end| end < call))
     };
-    let mut possible: Vec<bool> = std::iter::once(&first)
-        .chain(changes)
-        .filter(|change| change.call <= end && !over(change))
-        .map(|change| change.permits)
-        .collect();
-    possible.sort_unstable();
-    possible.dedup();
-    possible
+    let mut all = std::iter::once(&first).chain(changes);
+    all.any(|change| change.permits == permits && change.call <= end && !over(change))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{AccessLine, Header, PutRequest, PutResponse, Refusal, Response};
+    use crate::history::{AccessLine, Header, OpId, PutRequest, PutResponse, Refusal, Response};
 
     const DENIED: &str = "etcdserver: permission denied";
 

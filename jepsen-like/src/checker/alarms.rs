@@ -9,7 +9,7 @@ use super::txn::operations as operations_of;
 use super::{Findings, Verdict, Violation};
 use crate::history::{
     AlarmKind, Event, History, LeaseRequest, LockRequest, MaintenanceLine, MaintenanceRecord,
-    Micros, Operations, Outcome, RefusalKind, Request, RequestOp, Seconds, TxnRequest,
+    Micros, Operations, Outcome, RefusalKind, Request, RequestOp, Seconds,
 };
 
 const CHECKER: &str = "alarms";
@@ -69,9 +69,10 @@ fn forbids(kind: AlarmKind, request: &Request) -> bool {
     match (request, kind) {
         (Request::Range(_), _) => false,
         (Request::Put(_), _) => true,
-        (Request::Txn(txn), AlarmKind::NoSpace) => puts(txn),
-        // Under a `CORRUPT` alarm, only read-only transactions are allowed. A nested transaction counts as a write.
-        (Request::Txn(txn), AlarmKind::Corrupt) => !reads_only(txn),
+        (Request::Txn(txn), AlarmKind::NoSpace) => {
+            operations_of(txn).any(|op| matches!(op, RequestOp::Put(_)))
+        }
+        (Request::Txn(txn), AlarmKind::Corrupt) => !txn.reads_only(),
         (
             Request::Lease(LeaseRequest::Grant { .. }) | Request::Lock(LockRequest::Lock { .. }),
             _,
@@ -92,14 +93,6 @@ fn forbids(kind: AlarmKind, request: &Request) -> bool {
             kind,
         ) => kind == AlarmKind::Corrupt,
     }
-}
-
-fn reads_only(txn: &TxnRequest) -> bool {
-    txn.success.iter().chain(&txn.failure).all(|op| matches!(op, RequestOp::Range(_)))
-}
-
-fn puts(txn: &TxnRequest) -> bool {
-    operations_of(txn).any(|operation| matches!(operation, RequestOp::Put(_)))
 }
 
 fn windows(history: &History) -> Vec<Window> {

@@ -1,7 +1,7 @@
 //! Audit logs: each change that passes the filter is logged at least once, or a gap line covers its revision
 //! (`docs/operate/audit-log.md`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde::Deserialize;
@@ -9,8 +9,8 @@ use serde::Deserialize;
 use super::strict_serializability::{Committed, Owner};
 use super::{Findings, Verdict, Violation};
 use crate::history::{
-    AccessLine, AccessRecord, AuditLog, Event, History, KvEventKind, LeaseRequest, MaintenanceLine,
-    MaintenanceRecord, OpId, Operation, Outcome, Request,
+    AuditLog, Event, History, KvEventKind, LeaseRequest, MaintenanceLine, MaintenanceRecord, OpId,
+    Operation, Outcome, Request, UserId,
 };
 use crate::workload::Login;
 
@@ -63,8 +63,8 @@ type Problem = (&'static str, String);
 /// What the audit logs are compared with.
 struct Truth<'a> {
     committed: &'a Committed<'a>,
-    /// The names of the users other than root, by their operations.
-    users: BTreeMap<OpId, String>,
+    /// The users other than root, by their operations.
+    users: HashMap<OpId, UserId>,
 }
 
 pub fn check(history: &History, committed: Option<&Committed<'_>>) -> Verdict {
@@ -75,23 +75,13 @@ pub fn check(history: &History, committed: Option<&Committed<'_>>) -> Verdict {
         let Some(committed) = committed else {
             return Verdict::inconclusive("no order of all writes was found to compare with");
         };
-        let truth = Truth { committed, users: users(history) };
+        let truth = Truth { committed, users: history.users() };
         if let Err((guarantee, problem)) = truth.compare(log) {
             let text = format!("the audit log of member {member} {problem}");
             findings.add(Violation::new(CHECKER, guarantee, text).at(None, *time));
         }
     }
     findings.verdict()
-}
-
-fn users(history: &History) -> BTreeMap<OpId, String> {
-    let user = |event: &Event| match event {
-        Event::Access(AccessLine { record: AccessRecord::As { op, user }, .. }) => {
-            Some((*op, Login::user(*user).name().to_owned()))
-        }
-        _ => None,
-    };
-    history.events.iter().filter_map(user).collect()
 }
 
 impl Truth<'_> {
@@ -194,6 +184,7 @@ impl Truth<'_> {
             Request::Range(_) | Request::Compact(_) | Request::Lease(_) => false,
         };
         let user = line.user.as_ref().filter(|name| **name != Login::root().name());
-        is_same_request && user == self.users.get(&writer.op)
+        let expected = self.users.get(&writer.op).map(|user| Login::user(*user).name().to_owned());
+        is_same_request && user == expected.as_ref()
     }
 }

@@ -42,8 +42,7 @@ impl States {
 pub fn check(history: &History, options: &Options) -> Verdict {
     let mut states = States::default();
     let mut last: BTreeMap<MemberId, &Applied> = BTreeMap::new();
-    let mut stopped: BTreeMap<MemberId, bool> = BTreeMap::new();
-    let mut healed: Option<Micros> = None;
+    let mut stopped: BTreeSet<MemberId> = BTreeSet::new();
     let mut memberships: BTreeMap<MemberId, (u64, BTreeSet<MemberId>)> = BTreeMap::new();
     for event in &history.events {
         match event {
@@ -52,19 +51,14 @@ pub fn check(history: &History, options: &Options) -> Verdict {
                 last.insert(tap.member, tap);
             }
             Event::Observed(seen) => match &seen.fact {
-                Fact::Started { .. } => {
-                    stopped.insert(seen.member, false);
-                }
-                Fact::Stopped => {
-                    stopped.insert(seen.member, true);
-                }
+                Fact::Started { .. } => _ = stopped.remove(&seen.member),
+                Fact::Stopped => _ = stopped.insert(seen.member),
                 Fact::Membership { index, voters, learners } => {
                     let members = voters.iter().flatten().chain(learners).copied().collect();
                     memberships.insert(seen.member, (*index, members));
                 }
                 _ => {}
             },
-            Event::Healed { time } => healed = Some(*time),
             _ => {}
         }
     }
@@ -73,8 +67,8 @@ pub fn check(history: &History, options: &Options) -> Verdict {
     }
     let mut findings = states.findings;
     let end = history.events.iter().map(Event::time).max().unwrap_or(0);
-    if healed.is_some_and(|healed| end >= healed.saturating_add(options.watch_grace)) {
-        last.retain(|member, _| !stopped.get(member).copied().unwrap_or(false));
+    if history.healed().is_some_and(|healed| end >= healed.saturating_add(options.watch_grace)) {
+        last.retain(|member, _| !stopped.contains(member));
         // Removed members need not catch up, so leave them out. Use the newest membership that any member reported,
         // because a removed member may never learn of its own removal.
         let newest = memberships.into_values().max_by_key(|(index, _)| *index);

@@ -118,12 +118,10 @@ fn check_reads(
             findings.add(lost(acknowledged, &by).at(op, operation.call));
             continue;
         }
-        let right = committed.map(|committed| committed.state.answer_at(request, revision));
-        let problem = match right {
-            Some(Ok(right)) => difference(&right, response),
-            Some(Err(_)) | None => None,
-        };
-        if let Some(problem) = problem {
+        if let Some(committed) = committed
+            && let Ok(right) = committed.state.answer_at(request, revision)
+            && let Some(problem) = difference(&right, response)
+        {
             let text = format!(
                 "{request} by operation {op} at the end differs from what was acknowledged: \
                     {problem}"

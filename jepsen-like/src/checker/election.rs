@@ -14,12 +14,11 @@ use crate::history::{Event, History, KvEventKind, LeaderLine, WatchId};
 const CHECKER: &str = "election";
 
 pub fn check(history: &History, committed: Option<&Committed<'_>>) -> Verdict {
-    let told = history.events.iter().filter_map(|event| match event {
-        Event::Leader(line) => Some(line),
-        _ => None,
-    });
     let mut streams: BTreeMap<WatchId, Vec<&LeaderLine>> = BTreeMap::new();
-    told.for_each(|line| streams.entry(line.stream).or_default().push(line));
+    for event in &history.events {
+        let Event::Leader(line) = event else { continue };
+        streams.entry(line.stream).or_default().push(line);
+    }
     if streams.is_empty() {
         return Verdict::Pass;
     }
@@ -52,8 +51,7 @@ fn check_order(before: &LeaderLine, after: &LeaderLine, findings: &mut Findings)
 fn check_leader(line: &LeaderLine, committed: &Committed<'_>, findings: &mut Findings) {
     let state = &committed.state;
     // A transaction can write a key and delete it again, so the state of a revision may lack a proclaimed value.
-    let changes = state.changes_of(line.key.as_bytes()).iter();
-    let mut changes = changes.filter_map(|&at| state.changes().get(at));
+    let mut changes = state.history_of(line.key.as_bytes());
     let is_real = changes.any(|change| {
         let kv = &change.kv;
         change.kind == KvEventKind::Put

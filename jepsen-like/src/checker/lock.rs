@@ -102,8 +102,7 @@ fn check_overlaps(holds: &[Hold], committed: &Committed<'_>, findings: &mut Find
 
 /// Whether the owner had lost the lock by revision `by`, because its lease ended or its key was deleted.
 fn has_lost(hold: &Hold, by: i64, committed: &Committed<'_>) -> bool {
-    let changes = committed.state.changes_of(hold.key.as_bytes());
-    let changes = changes.iter().filter_map(|&at| committed.state.changes().get(at));
+    let changes = committed.state.history_of(hold.key.as_bytes());
     let deleted = changes.filter(|change| change.kind == KvEventKind::Delete);
     let mut ends = deleted.map(|change| change.kv.mod_revision).filter(|at| *at <= by);
     ends.any(|at| match committed.writer(at) {

@@ -88,10 +88,7 @@ pub fn check_beginning(history: &History, options: &Options) -> Option<Violation
     let committed = analysis.committed.as_ref();
     let rest = of_beginnings(history, &operations, committed, &options);
     let mut verdicts = std::iter::once(analysis.verdict).chain(rest.map(|(_, verdict)| verdict));
-    verdicts.find_map(|verdict| match verdict {
-        Verdict::Violation(violation) => Some(violation),
-        Verdict::Pass | Verdict::Inconclusive { .. } => None,
-    })
+    verdicts.find_map(|verdict| verdict.violation().cloned())
 }
 
 /// Checks a history that ends early, such as at a panic. Runs [`check_beginning`] and the [`online`] checkers.

@@ -3,31 +3,19 @@
 
 use super::strict_serializability::Committed;
 use super::{Findings, Verdict, Violation};
-use crate::history::{Event, History, KeyValue, MaintenanceLine, MaintenanceRecord, Seconds};
+use crate::history::{Event, History, KeyValue, MaintenanceRecord, Seconds};
 use crate::model::Span;
 
 const CHECKER: &str = "snapshots";
 
 pub fn check(history: &History, committed: Option<&Committed<'_>>) -> Verdict {
-    let snapshots: Vec<(&MaintenanceLine, i64, &[KeyValue])> = history
-        .events
-        .iter()
-        .filter_map(|event| match event {
-            Event::Upkeep(line) => match &line.record {
-                MaintenanceRecord::Snapshot { revision, kvs } => Some((line, *revision, &kvs[..])),
-                _ => None,
-            },
-            _ => None,
-        })
-        .collect();
-    if snapshots.is_empty() {
-        return Verdict::Pass;
-    }
-    let Some(committed) = committed else {
-        return Verdict::inconclusive("no order of all writes was found to compare with");
-    };
     let mut findings = Findings::default();
-    for (line, revision, kvs) in snapshots {
+    for event in &history.events {
+        let Event::Upkeep(line) = event else { continue };
+        let MaintenanceRecord::Snapshot { revision, ref kvs } = line.record else { continue };
+        let Some(committed) = committed else {
+            return Verdict::inconclusive("no order of all writes was found to compare with");
+        };
         if let Some(difference) = difference(committed, revision, kvs) {
             let text = format!(
                 "a snapshot of member {} at revision {revision}, finished at {}, {difference}",

@@ -6,11 +6,8 @@ use crate::history::{RequestOp, ResponseOp, TxnRequest, TxnResponse};
 
 /// All operations of a transaction, in both branches.
 pub(super) fn operations(txn: &TxnRequest) -> impl Iterator<Item = &RequestOp> {
-    fn branches(txn: &TxnRequest) -> impl Iterator<Item = &RequestOp> {
-        txn.success.iter().chain(&txn.failure)
-    }
-    DepthFirst::new(branches(txn), |operation| match operation {
-        RequestOp::Txn(inner) => Some(branches(inner)),
+    DepthFirst::new(txn.branches(), |operation| match operation {
+        RequestOp::Txn(inner) => Some(inner.branches()),
         RequestOp::Range(_) | RequestOp::Put(_) | RequestOp::DeleteRange(_) => None,
     })
 }

@@ -22,6 +22,8 @@ mod response;
 mod seconds;
 mod watch;
 
+use std::collections::HashMap;
+
 pub use access::{AccessLine, AccessRecord, ChangeId, UserId};
 pub use blob::Blob;
 pub use event::{
@@ -66,6 +68,17 @@ impl History {
     /// When all faults ended for the last time.
     pub(crate) fn healed(&self) -> Option<Micros> {
         self.events.iter().rfind(|event| matches!(event, Event::Healed { .. })).map(Event::time)
+    }
+
+    /// The user of each operation that ran as a restricted user.
+    pub(crate) fn users(&self) -> HashMap<OpId, UserId> {
+        let user = |event: &Event| match event {
+            Event::Access(AccessLine { record: AccessRecord::As { op, user }, .. }) => {
+                Some((*op, *user))
+            }
+            _ => None,
+        };
+        self.events.iter().filter_map(user).collect()
     }
 
     pub fn push(&mut self, event: Event) {

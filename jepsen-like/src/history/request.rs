@@ -117,6 +117,18 @@ pub struct TxnRequest {
     pub failure: Vec<RequestOp>,
 }
 
+impl TxnRequest {
+    /// The operations of both branches, without those inside nested transactions.
+    pub(crate) fn branches(&self) -> impl Iterator<Item = &RequestOp> {
+        self.success.iter().chain(&self.failure)
+    }
+
+    /// As in etcd, a nested transaction counts as a write.
+    pub(crate) fn reads_only(&self) -> bool {
+        self.branches().all(|op| matches!(op, RequestOp::Range(_)))
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RequestOp {

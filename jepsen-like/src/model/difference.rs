@@ -1,6 +1,6 @@
 //! Describes how an answer differs from the model's.
 
-use std::fmt::{Debug, Display};
+use std::fmt::Display;
 
 use crate::history::{
     DeleteRangeResponse, KeyValue, PutResponse, RangeResponse, Response, ResponseOp, TxnResponse,
@@ -109,19 +109,11 @@ impl Display for Shown<'_> {
             list.entry(&format_args!("{} equal", self.from));
         }
         for kv in rest.iter().take(SHOWN_MAX) {
-            list.entry(&Plain(kv));
+            list.entry(&format_args!("{kv}"));
         }
         if rest.len() > SHOWN_MAX {
             list.entry(&format_args!("{} more", rest.len() - SHOWN_MAX));
         }
         list.finish()
-    }
-}
-
-struct Plain<'r>(&'r KeyValue);
-
-impl Debug for Plain<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        Display::fmt(self.0, f)
     }
 }

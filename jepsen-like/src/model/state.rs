@@ -63,6 +63,11 @@ impl State {
         self.keys.get(key).map_or(&[], Vec::as_slice)
     }
 
+    /// The changes of a key, oldest first.
+    pub(crate) fn history_of(&self, key: &[u8]) -> impl Iterator<Item = &Change> {
+        self.changes_of(key).iter().filter_map(|&position| self.log.get(position))
+    }
+
     /// The position of the first change at or after a revision.
     pub fn position_of(&self, revision: i64) -> usize {
         self.log.partition_point(|change| change.kv.mod_revision < revision)

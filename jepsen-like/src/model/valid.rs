@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Span;
-use crate::history::{
-    DeleteRangeRequest, PutRequest, RangeRequest, Request, RequestOp, TxnRequest,
-};
+use crate::history::{Blob, PutRequest, Request, RequestOp, TxnRequest};
 
 /// The default limit for operations and comparisons of a transaction, including nested ones.
 pub const OPERATIONS_MAX: usize = 128;
@@ -29,9 +27,9 @@ pub enum Invalid {
 
 pub fn validate(request: &Request) -> Result<(), Invalid> {
     match request {
-        Request::Range(range) => validate_range(range),
+        Request::Range(range) => validate_key(&range.key),
         Request::Put(put) => validate_put(put),
-        Request::DeleteRange(delete) => validate_delete(delete),
+        Request::DeleteRange(delete) => validate_key(&delete.key),
         Request::Txn(txn) => {
             validate_txn(txn, OPERATIONS_MAX)?;
             Written::of(&txn.success)?;
@@ -41,18 +39,12 @@ pub fn validate(request: &Request) -> Result<(), Invalid> {
     }
 }
 
-fn validate_range(range: &RangeRequest) -> Result<(), Invalid> {
-    if range.key.is_empty() { Err(Invalid::EmptyKey) } else { Ok(()) }
-}
-
-fn validate_delete(delete: &DeleteRangeRequest) -> Result<(), Invalid> {
-    if delete.key.is_empty() { Err(Invalid::EmptyKey) } else { Ok(()) }
+fn validate_key(key: &Blob) -> Result<(), Invalid> {
+    if key.is_empty() { Err(Invalid::EmptyKey) } else { Ok(()) }
 }
 
 fn validate_put(put: &PutRequest) -> Result<(), Invalid> {
-    if put.key.is_empty() {
-        return Err(Invalid::EmptyKey);
-    }
+    validate_key(&put.key)?;
     if put.ignore_value && !put.value.is_empty() {
         return Err(Invalid::ValueProvided);
     }
@@ -65,14 +57,12 @@ fn validate_put(put: &PutRequest) -> Result<(), Invalid> {
 fn validate_txn(txn: &TxnRequest, budget: usize) -> Result<(), Invalid> {
     let longest = txn.compare.len().max(txn.success.len()).max(txn.failure.len());
     let rest = budget.checked_sub(longest).ok_or(Invalid::TooManyOperations)?;
-    if txn.compare.iter().any(|compare| compare.key.is_empty()) {
-        return Err(Invalid::EmptyKey);
-    }
-    for operation in txn.success.iter().chain(&txn.failure) {
+    txn.compare.iter().try_for_each(|compare| validate_key(&compare.key))?;
+    for operation in txn.branches() {
         match operation {
-            RequestOp::Range(range) => validate_range(range)?,
+            RequestOp::Range(range) => validate_key(&range.key)?,
             RequestOp::Put(put) => validate_put(put)?,
-            RequestOp::DeleteRange(delete) => validate_delete(delete)?,
+            RequestOp::DeleteRange(delete) => validate_key(&delete.key)?,
             RequestOp::Txn(inner) => validate_txn(inner, rest)?,
         }
     }

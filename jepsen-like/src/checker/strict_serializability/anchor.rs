@@ -280,8 +280,7 @@ fn wrote(txn: &TxnResponse) -> bool {
 
 /// etcd executes a transaction locally if both branches contain only serializable reads.
 pub(super) fn is_local(txn: &TxnRequest) -> bool {
-    let mut operations = txn.success.iter().chain(&txn.failure);
-    operations.all(|operation| matches!(operation, RequestOp::Range(range) if range.serializable))
+    txn.branches().all(|op| matches!(op, RequestOp::Range(range) if range.serializable))
 }
 
 /// Whether the request can modify keys. Lease revocations do not count.

@@ -12,7 +12,7 @@ use crate::history::{
     LeaseRequest, Micros, Operation, Outcome, PutRequest, Refusal, RefusalKind, Request, RequestOp,
     Response, Seconds,
 };
-use crate::model::validate;
+use crate::model::{Change, validate};
 
 /// Whether the request's size can explain the refusal. Servers differ in the bytes that they add to a request. Its JSON
 /// form is larger than any of their encodings.
@@ -129,12 +129,8 @@ fn key_was_there(
         let key = put.key.as_bytes();
         may_delete(operation.request, key)
             || committed.state.at(key, from).is_none()
-            || committed.state.changes_of(key).iter().any(|&position| {
-                let change = committed.state.changes().get(position);
-                change.is_some_and(|change| {
-                    let revision = change.kv.mod_revision;
-                    revision > from && revision <= to && change.kv.version == 0
-                })
+            || committed.state.history_of(key).any(|Change { kv, .. }| {
+                kv.mod_revision > from && kv.mod_revision <= to && kv.version == 0
             })
     };
     let mut keeping = keeping.peekable();

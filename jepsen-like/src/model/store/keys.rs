@@ -121,11 +121,7 @@ impl Store {
             RequestOp::Txn(txn) => {
                 let compared =
                     txn.compare.iter().find_map(|it| needs(Read, &it.key, &it.range_end));
-                compared.or(txn
-                    .success
-                    .iter()
-                    .chain(&txn.failure)
-                    .find_map(|op| self.forbidden(by, op)))
+                compared.or(txn.branches().find_map(|op| self.forbidden(by, op)))
             }
         }
     }
@@ -135,12 +131,10 @@ fn compare<T: Message + Default + 'static>(right: Response, convert: fn(T) -> Re
     reply(move |given| difference(&right, &convert(given)).map_or(Ok(()), Err))
 }
 
-/// As in etcd, a nested transaction counts as a write.
 fn reads_only(op: &RequestOp) -> bool {
-    let is_range = |op: &RequestOp| matches!(op, RequestOp::Range(_));
     match op {
-        RequestOp::Txn(txn) => txn.success.iter().chain(&txn.failure).all(is_range),
-        op => is_range(op),
+        RequestOp::Txn(txn) => txn.reads_only(),
+        op => matches!(op, RequestOp::Range(_)),
     }
 }
 
@@ -148,9 +142,7 @@ fn reads_only(op: &RequestOp) -> bool {
 fn all_leases(op: &RequestOp) -> Vec<i64> {
     match op {
         RequestOp::Put(put) => vec![put.lease],
-        RequestOp::Txn(txn) => {
-            txn.success.iter().chain(&txn.failure).flat_map(all_leases).collect()
-        }
+        RequestOp::Txn(txn) => txn.branches().flat_map(all_leases).collect(),
         RequestOp::Range(_) | RequestOp::DeleteRange(_) => Vec::new(),
     }
 }
