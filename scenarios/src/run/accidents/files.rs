@@ -90,7 +90,7 @@ pub(super) async fn change_value(
     dice: &mut Dice,
 ) -> Option<ChangedValue> {
     let disk = SimDisk::new("edited volume", world.streams(), world.trace().clone());
-    write_all(&disk.mount(), files).expect("the disk has no fault");
+    write_all(&disk.mount(), files);
     let value: Bytes = (0..VALUE_BYTES).map(|_| random_byte(dice)).collect();
     let choose = |rows: &[(Revision, Row)]| {
         let values = rows.iter().rev().filter(|(_, row)| matches!(row, Row::Value(_)));

@@ -161,13 +161,11 @@ impl Histories {
         let (theirs, own) = (Replayed::of(&self.log(later)), Replayed::of(&self.log(earlier)));
         let comparable = theirs.machine.compact_revision() + 1..=own.machine.revision();
         let is_comparable = |(at, _): &(&Revision, &Row)| comparable.contains(&at.main);
+        let [their_rows, own_rows] =
+            [&theirs, &own].map(|it| it.rows.0.iter().filter(is_comparable));
         self.revision(later) < self.revision(earlier)
             || theirs.machine.compact_revision() < own.machine.compact_revision()
-            || theirs.rows.0.iter().filter(is_comparable).ne(own
-                .rows
-                .0
-                .iter()
-                .filter(is_comparable))
+            || their_rows.ne(own_rows)
     }
 
     /// The last state of each genuine history.

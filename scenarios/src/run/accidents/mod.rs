@@ -197,7 +197,7 @@ impl Accidents {
         self.shelf.lock().first_accident.get_or_insert(self.now());
         self.members.cluster.observed().tolerate_violations();
         self.members.cluster.lose_disk(member);
-        write_all(&self.members.host(member).disk().mount(), files).expect("the disk has no fault");
+        write_all(&self.members.host(member).disk().mount(), files);
     }
 
     async fn damage(

@@ -3,17 +3,16 @@
 use std::time::Duration;
 
 use detcd_api::Client;
-use detcd_api::etcdserverpb::{StatusRequest, StatusResponse, WatchRequest};
+use detcd_api::etcdserverpb::{StatusRequest, StatusResponse};
 use detcd_node::grpc::Channel;
-use futures_util::stream;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use tonic::body::Body;
-use tonic::metadata::MetadataValue;
 use tower_service::Service;
 
 use super::Accidents;
 use super::ledger::Conflict;
+use crate::run::actors::monitor::watch_ends;
 use crate::run::checks::findings::seconds;
 
 const PATIENCE: Duration = Duration::from_millis(500);
@@ -51,27 +50,14 @@ impl Accidents {
         }
     }
 
-    pub(super) async fn is_alarm_shown(&self) -> bool {
+    /// Whether any member shows a CORRUPT alarm whose text `is_meant` accepts.
+    pub(super) async fn shows_alarm(&self, is_meant: fn(&str) -> bool) -> bool {
         for member in self.members.all() {
-            if self.shows_alarm(member).await == Some(true) {
+            if self.alarms(member).await.iter().flatten().any(|it| is_meant(it)) {
                 return true;
             }
         }
         false
-    }
-
-    /// Whether a CORRUPT alarm names no member.
-    pub(super) async fn is_cluster_blamed(&self) -> bool {
-        for member in self.members.all() {
-            if self.alarms(member).await.iter().flatten().any(|it| !it.contains("memberID")) {
-                return true;
-            }
-        }
-        false
-    }
-
-    async fn shows_alarm(&self, member: usize) -> Option<bool> {
-        Some(!self.alarms(member).await?.is_empty())
     }
 
     /// The texts of the CORRUPT alarms; `None` if the member does not answer.
@@ -81,10 +67,8 @@ impl Accidents {
     }
 
     async fn is_silent(&self, member: usize) -> bool {
-        match self.shows_alarm(member).await {
-            Some(true) => self.is_healthy(member).await,
-            shown => shown.is_some(),
-        }
+        let Some(alarms) = self.alarms(member).await else { return false };
+        alarms.is_empty() || self.is_healthy(member).await
     }
 
     async fn is_healthy(&self, member: usize) -> bool {
@@ -104,14 +88,5 @@ impl Accidents {
 
     fn patience(&self) -> Duration {
         PATIENCE + self.client.slack()
-    }
-}
-
-/// Opens a watch stream that requires a leader, and waits for its end.
-async fn watch_ends(client: &Client<Channel>) {
-    let mut request = tonic::Request::new(stream::pending::<WatchRequest>());
-    request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
-    if let Ok(responses) = client.watch().watch(request).await {
-        let _ = responses.into_inner().message().await;
     }
 }

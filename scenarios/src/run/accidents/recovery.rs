@@ -96,7 +96,7 @@ impl Accidents {
         let was_changed = !self.ledger.lock().changed_values.is_empty();
         if was_changed
             && !plan.cluster.corruption_checks.is_zero()
-            && self.is_cluster_blamed().await
+            && self.shows_alarm(|it| !it.contains("memberID")).await
         {
             return true;
         }
@@ -114,7 +114,7 @@ impl Accidents {
             && missing.iter().all(|member| self.has_stopped_at_difference(**member, since));
         has_wrong_values
             && (is_undecidable || !may_repair)
-            && (are_stopped || self.is_alarm_shown().await)
+            && (are_stopped || self.shows_alarm(|_| true).await)
     }
 
     /// Whether the member is down or starting, and its initial check has failed after `since`.

@@ -61,7 +61,7 @@ impl Exporter {
         let world = &self.members.world;
         let copy = SimDisk::new("copy", world.streams(), world.trace().clone());
         let files = files_of(self.members.host(member).disk());
-        write_all(&copy.mount(), &files).expect("the disk has no fault");
+        write_all(&copy.mount(), &files);
         let target = copy.mount().open(FILE, true).expect("the disk has no fault");
         let exported = export::<SimRuntime>(Arc::new(copy.mount()), target).await;
         exported.map_err(|error| format!("fails: {error}"))?;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use detcd_api::etcdserverpb::WatchRequest;
 use detcd_api::{Client, Error};
+use detcd_node::grpc::Channel;
 use detcd_node::inspect::View;
 use futures_util::future::join_all;
 use futures_util::{FutureExt, stream};
@@ -13,9 +14,9 @@ use jepsen_like::workload::World;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use sim::cluster::ClientHost;
-use tonic::Request;
 use tonic::body::Body;
 use tonic::metadata::MetadataValue;
+use tonic::{Request, Status};
 use tower_service::Service;
 
 use crate::run::checks::findings::{DETAILS, Findings, seconds};
@@ -86,12 +87,8 @@ impl Monitor {
 
     async fn check_outsider(&self, member: usize, limit: Duration) -> Option<()> {
         let (begin, starts) = (self.members.world.true_time(), self.members.status(member).starts);
-        let channel = self.client.connect(member, PATIENCE).await.ok()?;
-        let mut watch = Client::new(channel, http::Uri::from_static("http://member")).watch();
-        let mut request = Request::new(stream::pending::<WatchRequest>());
-        request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
-        let waiting = async { watch.watch(request).await?.into_inner().message().await };
-        let problem = match SimRuntime::timeout(limit, waiting.boxed()).await {
+        let client = self.client.api(member, PATIENCE).await.ok()?;
+        let problem = match SimRuntime::timeout(limit, watch_ends(&client).boxed()).await {
             Err(_) => format!("keeps a stream that requires a leader for {}", seconds(limit)),
             Ok(Err(status)) if Error::from_status(&status) == Some(Error::NoLeader) => {
                 let checks = ["/health", "/readyz"].map(|path| self.get(member, path).boxed());
@@ -120,6 +117,13 @@ impl Monitor {
         };
         SimRuntime::timeout(PATIENCE + self.client.slack(), asking).await.ok()?
     }
+}
+
+/// Opens a watch stream that requires a leader, and waits for its end.
+pub(crate) async fn watch_ends(client: &Client<Channel>) -> Result<(), Status> {
+    let mut request = Request::new(stream::pending::<WatchRequest>());
+    request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
+    client.watch().watch(request).await?.into_inner().message().await.map(drop)
 }
 
 fn parse(text: &str) -> Metrics {

@@ -1,7 +1,6 @@
 //! The mistakes that replace the files of a member.
 
 use std::collections::BTreeMap;
-use std::io;
 
 use detcd_node::runtime::Disk;
 use sim::disk::SimDisk;
@@ -91,7 +90,7 @@ impl CarelessOperator {
 
     async fn restart_on(&mut self, member: usize, files: &Files) {
         self.cluster().lose_disk(member);
-        write_all(&self.members.host(member).disk().mount(), files).expect("the disk has no fault");
+        write_all(&self.members.host(member).disk().mount(), files);
         self.pause().await;
         self.cluster().restart(member);
         self.interrupt_start(member).await;
@@ -103,11 +102,11 @@ pub(crate) fn files_of(disk: &SimDisk) -> Files {
     disk.names().into_iter().filter_map(read).collect()
 }
 
-pub(crate) fn write_all(disk: &dyn Disk, files: &Files) -> io::Result<()> {
-    for (name, bytes) in files {
+pub(crate) fn write_all(disk: &dyn Disk, files: &Files) {
+    let written = files.iter().try_for_each(|(name, bytes)| {
         let file = disk.open(name, true)?;
         file.write_at(0, bytes)?;
-        file.sync()?;
-    }
-    disk.sync_dir()
+        file.sync()
+    });
+    written.and_then(|()| disk.sync_dir()).expect("the disk has no fault");
 }

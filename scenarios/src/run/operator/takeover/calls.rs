@@ -18,15 +18,19 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(10);
 const RECOVERY: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(100);
 
-pub(super) async fn answer<T>(
+async fn answer<T>(
     call: impl Future<Output = Result<Response<T>, Status>> + Send,
 ) -> Result<T, Status> {
     let answer = SimRuntime::timeout(PATIENCE, call).await;
     Ok(answer.map_err(|_| Status::deadline_exceeded("no answer"))??.into_inner())
 }
 
-pub(super) fn accepted<T>(request: &str, answer: Result<T, Status>) -> Checked<T> {
-    answer.map_err(|status| Trouble::Violation(format!("{request} fails: {}", status.message())))
+pub(super) async fn accepted<T>(
+    request: &str,
+    call: impl Future<Output = Result<Response<T>, Status>> + Send,
+) -> Checked<T> {
+    let refused = |it: Status| Trouble::Violation(format!("{request} fails: {}", it.message()));
+    answer(call).await.map_err(refused)
 }
 
 /// Returns the database in a member's snapshot, without the hash after it.
@@ -40,7 +44,7 @@ pub(super) async fn download_snapshot(client: &Client<Channel>) -> Checked<Vec<u
         file.truncate(file.len().saturating_sub(HASH_BYTES));
         Ok(Response::new(file))
     };
-    accepted("a snapshot", answer(downloading).await)
+    accepted("a snapshot", downloading).await
 }
 
 impl Takeover {

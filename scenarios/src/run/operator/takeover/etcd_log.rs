@@ -117,19 +117,19 @@ impl Ending {
 /// An entry that is never committed.
 pub(super) fn abandoned() -> Entry {
     let put = Some(PutRequest::new(ABANDONED, ""));
-    let data = InternalRaftRequest { put, ..Default::default() }.encode_to_vec().into();
-    Entry { data, ..Default::default() }
+    entry(&InternalRaftRequest { put, ..Default::default() })
+}
+
+pub(super) fn entry(request: &InternalRaftRequest) -> Entry {
+    Entry { data: request.encode_to_vec().into(), ..Default::default() }
 }
 
 /// An entry that changes the membership.
 pub(super) fn change(kind: ConfChangeType, node_id: u64, member: &serde_json::Value) -> Entry {
     let context = member.to_string().into();
     let change = ConfChange { r#type: kind.into(), node_id, context, ..Default::default() };
-    Entry {
-        r#type: EntryType::EntryConfChange.into(),
-        data: change.encode_to_vec().into(),
-        ..Default::default()
-    }
+    let (kind, data) = (EntryType::EntryConfChange, change.encode_to_vec().into());
+    Entry { r#type: kind.into(), data, ..Default::default() }
 }
 
 pub(super) struct Log {

@@ -56,7 +56,7 @@ impl Takeover {
         let mut movers = Vec::new();
         for (place, (member, disk)) in order.iter().zip(&disks).enumerate() {
             let mount = Arc::new(disk.mount());
-            write_all(&*mount, &files).expect("the disk has no fault");
+            write_all(&*mount, &files);
             let folders = Folders { snap: mount.clone(), wal: mount };
             require_voters(*member, &folders, &voters)?;
             let (cluster, snapshot) = (cluster.clone(), snapshot.clone());
@@ -139,7 +139,7 @@ impl Mover {
         if !self.etcd.is_running() {
             // Like the snapshot, the database of a killed etcd can lack an entry.
             let files = [("db".to_owned(), self.etcd.snapshot.to_vec())].into();
-            write_all(&*self.folders.snap, &files).expect("the disk has no fault");
+            write_all(&*self.folders.snap, &files);
         }
         let is_whole = self.etcd.cluster.lock().is_whole();
         match staged {

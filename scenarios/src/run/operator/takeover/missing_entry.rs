@@ -2,10 +2,10 @@
 
 use detcd_api::etcdserverpb::*;
 use detcd_api::raftpb::Entry;
-use prost::Message;
 
 use super::Takeover;
-use super::calls::{accepted, answer, download_snapshot};
+use super::calls::{accepted, download_snapshot};
+use super::etcd_log::entry;
 use super::tail::Tail;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 use crate::workload::Connection;
@@ -65,15 +65,15 @@ impl Takeover {
             return Ok(());
         }
         let request = RangeRequest { revision, ..RangeRequest::key(KEY) };
-        let found = answer(self.connect(member).await?.kv().range(request)).await;
-        let found = accepted("a read of the past", found)?;
+        let mut kv = self.connect(member).await?.kv();
+        let found = accepted("a read of the past", kv.range(request)).await?;
         require(found.kvs.iter().all(|kv| kv.value != "loser"), || {
             format!("member {member} has a write that etcd has refused")
         })
     }
 
     async fn transact(&self, member: usize, txn: TxnRequest) -> Checked<Entry> {
-        accepted("a transaction", answer(self.connect(member).await?.kv().txn(txn.clone())).await)?;
+        accepted("a transaction", self.connect(member).await?.kv().txn(txn.clone())).await?;
         Ok(entry(&InternalRaftRequest { txn: Some(txn), ..Default::default() }))
     }
 
@@ -83,13 +83,9 @@ impl Takeover {
             return Ok(None);
         }
         let request = CompactionRequest { revision: view.revision, physical: false };
-        accepted("a compaction", answer(self.connect(member).await?.kv().compact(request)).await)?;
+        accepted("a compaction", self.connect(member).await?.kv().compact(request)).await?;
         Ok(Some(entry(&InternalRaftRequest { compaction: Some(request), ..Default::default() })))
     }
-}
-
-fn entry(request: &InternalRaftRequest) -> Entry {
-    Entry { data: request.encode_to_vec().into(), ..Default::default() }
 }
 
 fn put(value: &'static str) -> TxnRequest {

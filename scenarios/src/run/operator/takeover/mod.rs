@@ -21,7 +21,7 @@ use detcd_node::takeover::{self, Folders, TakeoverError};
 use sim::SimRuntime;
 use sim::disk::{Mount, SimDisk};
 
-use self::calls::{accepted, answer, download_snapshot};
+use self::calls::{accepted, download_snapshot};
 use self::etcd_log::Ending;
 use crate::dice::Dice;
 use crate::plan::{Action, Plan};
@@ -71,9 +71,12 @@ impl Takeover {
         self.await_service(source).await?;
         let cluster = self.members.cluster.clone();
         self.furnish(source).await?;
-        let status =
-            answer(self.connect(source).await?.maintenance().status(StatusRequest {})).await;
-        let cluster_id = accepted("the status", status)?.header.unwrap_or_default().cluster_id;
+        let status = accepted(
+            "the status",
+            self.connect(source).await?.maintenance().status(StatusRequest {}),
+        )
+        .await?;
+        let cluster_id = status.header.unwrap_or_default().cluster_id;
         let database = download_snapshot(&self.connect(source).await?).await?;
         let stored = SnapshotContent::open(&&database[..]).and_then(|content| content.membership());
         let stored = stored.map_err(|error| Trouble::Violation(format!("a snapshot: {error}")))?;
@@ -143,9 +146,9 @@ impl Takeover {
         self.await_service(member).await?;
         let client = self.connect(member).await?;
         let clear = tail::alarm(AlarmAction::Deactivate);
-        accepted("clearing the alarm", answer(client.maintenance().alarm(clear)).await)?;
+        accepted("clearing the alarm", client.maintenance().alarm(clear)).await?;
         let mut kv = client.kv();
-        accepted("a put", answer(kv.put(PutRequest::new("after", ""))).await)?;
+        accepted("a put", kv.put(PutRequest::new("after", ""))).await?;
         // A mistake may follow, and its checks expect that all members have this key.
         for member in self.members.all() {
             self.await_service(member).await?;
@@ -171,16 +174,13 @@ impl Takeover {
     ) -> Checked {
         let (etcd, scratch) =
             (Arc::new(self.new_disk("etcd", member).mount()), self.new_disk("takeover", member));
-        write_all(&*etcd, &files.into_iter().collect()).expect("the disk has no fault");
+        write_all(&*etcd, &files.into_iter().collect());
         let folders = Folders { snap: etcd.clone(), wal: etcd };
         require_voters(member, &folders, voters)?;
         let mut losses = self.dice.below(3);
         loop {
-            scratch.power_loss_at(if losses > 0 {
-                self.dice.between(1..=DISK_CALLS)
-            } else {
-                NEVER
-            });
+            let call = if losses > 0 { self.dice.between(1..=DISK_CALLS) } else { NEVER };
+            scratch.power_loss_at(call);
             match take_over(Arc::new(scratch.mount()), folders.clone()).await {
                 Ok(()) => break,
                 Err(_) if losses > 0 => losses -= 1,
@@ -198,8 +198,7 @@ impl Takeover {
         require(!has_changes.await.map_err(|error| failed(member, &error))?, || {
             format!("the takeover of member {member} cannot be undone before its first start")
         })?;
-        let disk = self.members.host(member).disk().mount();
-        write_all(&disk, &files_of(scratch)).expect("the disk has no fault");
+        write_all(&self.members.host(member).disk().mount(), &files_of(scratch));
         Ok(())
     }
 }

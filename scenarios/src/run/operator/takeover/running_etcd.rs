@@ -15,11 +15,10 @@ use detcd_node::takeover::live::{Etcd, Progress, Signal};
 use futures_util::future::{BoxFuture, ready};
 use futures_util::stream::{self, BoxStream};
 use openraft_rt::AsyncRuntime;
-use prost::Message;
 use sim::SimRuntime;
 use sim::disk::{Mount, SimDisk};
 
-use super::etcd_log::{Ending, Log, STATE, abandoned};
+use super::etcd_log::{Ending, Log, STATE, abandoned, entry};
 use super::tail::Tail;
 use crate::dice::Dice;
 use crate::run::operator::mistakes::write_all;
@@ -199,9 +198,7 @@ impl Cluster {
     fn append_signal(&mut self, key: Bytes) -> usize {
         self.is_switching |= Signal::from_key(&key) == Some(Signal::Switch);
         let delete_range = Some(DeleteRangeRequest { key, ..Default::default() });
-        let data =
-            InternalRaftRequest { delete_range, ..Default::default() }.encode_to_vec().into();
-        self.append(Entry { data, ..Default::default() }, 0);
+        self.append(entry(&InternalRaftRequest { delete_range, ..Default::default() }), 0);
         self.entries.len()
     }
 
@@ -249,8 +246,7 @@ impl Etcd for RunningEtcd {
     fn snapshot(&self) -> BoxStream<'_, Result<Bytes, String>> {
         let member = &self.cluster.lock().members[self.place];
         if member.has_applied_signal {
-            write_all(&member.disk, &[("db".to_owned(), self.database.clone())].into())
-                .expect("the disk has no fault");
+            write_all(&member.disk, &[("db".to_owned(), self.database.clone())].into());
         }
         Box::pin(stream::iter(
             self.snapshot.chunks(32 << 10).map(|it| Ok(self.snapshot.slice_ref(it))),

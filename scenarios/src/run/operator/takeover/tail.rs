@@ -8,8 +8,8 @@ use prost_reflect::{DynamicMessage, Value};
 use serde_json::json;
 
 use super::Takeover;
-use super::calls::{PATIENCE, accepted, answer};
-use super::etcd_log::change;
+use super::calls::{PATIENCE, accepted};
+use super::etcd_log::{change, entry};
 use super::missing_entry::MissingEntry;
 use crate::run::operator::mistakes::{Checked, Trouble};
 use crate::workload::{Connection, Protocol};
@@ -82,7 +82,7 @@ impl Takeover {
         }
         let mut maintenance = self.connect(member).await?.maintenance();
         if self.dice.percent(25) {
-            accepted("an alarm", answer(maintenance.alarm(alarm(AlarmAction::Activate))).await)?;
+            accepted("an alarm", maintenance.alarm(alarm(AlarmAction::Activate))).await?;
         }
         Ok(())
     }
@@ -161,13 +161,11 @@ impl Takeover {
                 ..by("", 0)
             },
         ];
-        accepted(
-            "a put",
-            answer(self.connect(member).await?.kv().put(PutRequest::new("by root", ""))).await,
-        )?;
+        accepted("a put", self.connect(member).await?.kv().put(PutRequest::new("by root", "")))
+            .await?;
         let (state, keys) = (self.state(member).await?, self.all_keys(member).await?);
         for request in requests {
-            tail.entries.push(Entry { data: request.encode_to_vec().into(), ..Default::default() });
+            tail.entries.push(entry(&request));
             tail.states.push(state.clone());
             tail.keys.push(keys.clone());
         }
@@ -204,20 +202,15 @@ impl Takeover {
     }
 
     pub(super) async fn all_keys(&self, member: usize) -> Checked<RangeResponse> {
-        accepted(
-            "a read",
-            answer(self.connect(member).await?.kv().range(RangeRequest::all())).await,
-        )
+        accepted("a read", self.connect(member).await?.kv().range(RangeRequest::all())).await
     }
 
     /// Describes the keys, leases, compaction, alarms, users and roles.
     pub(super) async fn state(&self, member: usize) -> Checked<String> {
         let client = self.connect(member).await?;
-        let keys = accepted("a read", answer(client.kv().range(RangeRequest::all())).await)?;
-        let leases = accepted(
-            "the leases",
-            answer(client.lease().lease_leases(LeaseLeasesRequest {})).await,
-        )?;
+        let keys = accepted("a read", client.kv().range(RangeRequest::all())).await?;
+        let leases =
+            accepted("the leases", client.lease().lease_leases(LeaseLeasesRequest {})).await?;
         let mut leases: Vec<i64> = leases.leases.iter().map(|lease| lease.id).collect();
         leases.sort_unstable();
         let keys = keys.kvs.iter().map(|kv| (&kv.key, crc32c::crc32c(&kv.encode_to_vec())));
@@ -227,21 +220,19 @@ impl Takeover {
             state += &format!(", compacted {}", view.compact_revision.max(0));
         }
         let mut maintenance = client.maintenance();
-        let alarms =
-            accepted("the alarms", answer(maintenance.alarm(AlarmRequest::default())).await)?;
+        let alarms = accepted("the alarms", maintenance.alarm(AlarmRequest::default())).await?;
         alarms.alarms.iter().for_each(|alarm| state += &format!(", alarm {alarm:?}"));
         let mut auth = client.auth();
-        for name in
-            accepted("the users", answer(auth.user_list(AuthUserListRequest {})).await)?.users
-        {
-            let user = answer(auth.user_get(AuthUserGetRequest { name: name.clone() })).await;
-            state += &format!(", user {name:?} {:?}", accepted("a user", user)?.roles);
+        for name in accepted("the users", auth.user_list(AuthUserListRequest {})).await?.users {
+            let user = accepted("a user", auth.user_get(AuthUserGetRequest { name: name.clone() }))
+                .await?;
+            state += &format!(", user {name:?} {:?}", user.roles);
         }
-        for role in
-            accepted("the roles", answer(auth.role_list(AuthRoleListRequest {})).await)?.roles
-        {
-            let found = answer(auth.role_get(AuthRoleGetRequest { role: role.clone() })).await;
-            state += &format!(", role {role:?} {:?}", accepted("a role", found)?.perm);
+        for role in accepted("the roles", auth.role_list(AuthRoleListRequest {})).await?.roles {
+            let found =
+                accepted("a role", auth.role_get(AuthRoleGetRequest { role: role.clone() }))
+                    .await?;
+            state += &format!(", role {role:?} {:?}", found.perm);
         }
         Ok(state)
     }
