@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::error::{ParseError, suggestion};
+use crate::error::{ParseError, Parsed, suggestion};
 use crate::span::Span;
 
 /// The default limit of durations. A longer simulation would not be useful, because its whole history is kept in
@@ -182,23 +182,21 @@ impl<'a> Cursor<'a> {
 
     /// Reads a time such as `2s`, or a range such as `2s..3s`.
     pub fn moment(&mut self) -> Result<RangeInclusive<Duration>, ParseError> {
-        let word = self.word("a time")?;
-        let Some((from, to)) = word.split_once("..") else {
-            let at = self.as_duration(word)?;
-            return Ok(at..=at);
-        };
-        let (from, to) = (self.as_duration(from)?, self.as_duration(to)?);
-        if to < from {
-            return self.error(format!("`{word}` ends before it begins"));
-        }
-        Ok(from..=to)
+        self.range(Self::as_duration)
     }
 
     /// Like [`Self::moment`], but also accepts microseconds, such as `100us`.
     pub fn fine_range(&mut self) -> Result<RangeInclusive<Duration>, ParseError> {
+        self.range(Self::as_fine_duration)
+    }
+
+    fn range(
+        &mut self,
+        parse: fn(&Self, &str) -> Parsed<Duration>,
+    ) -> Parsed<RangeInclusive<Duration>> {
         let word = self.word("a time")?;
         let (from, to) = word.split_once("..").unwrap_or((word, word));
-        let (from, to) = (self.as_fine_duration(from)?, self.as_fine_duration(to)?);
+        let (from, to) = (parse(self, from)?, parse(self, to)?);
         if to < from {
             return self.error(format!("`{word}` ends before it begins"));
         }
