@@ -262,37 +262,46 @@ fn a_lease_with_a_reused_id_lives_for_its_ttl() {
     }
 }
 
-/// Whether a watcher may get one response for each of these versions of the key `a`, with its flag `fragment`.
-fn may_get(responses: impl Iterator<Item = (i64, bool)>) -> bool {
+/// Judges a watcher that gets one response for each of these versions of the key `a`, with its flag `fragment`.
+/// Version 0 is a progress notification.
+fn judge_watch(responses: &[(i64, bool)]) -> Option<String> {
     let (key, fragment) = ("a".into(), true);
     let create = WatchCreateRequest { key, start_revision: 1, fragment, ..Default::default() };
     let request = WatchRequest::from(create);
     let response = WatchResponse { header: header(3), ..Default::default() };
-    let event = |(version, fragment)| {
-        let events = vec![Event { kv: Some(kv(version)), ..Default::default() }];
-        WatchResponse { events, fragment, ..response.clone() }
+    let event = |&(version, fragment): &(i64, bool)| {
+        let event = (version > 0).then(|| Event { kv: Some(kv(version)), ..Default::default() });
+        WatchResponse { events: Vec::from_iter(event), fragment, ..response.clone() }
     };
     let created = WatchResponse { created: true, ..response.clone() };
-    let received = [created].into_iter().chain(responses.map(event)).map(WatchMessage::Received);
+    let received =
+        [created].into_iter().chain(responses.iter().map(event)).map(WatchMessage::Received);
     let messages = [WatchMessage::Sent(request)].into_iter().chain(received);
     let messages = messages.map(|message| (at(2), message)).collect();
     let stream = WatchStream { credential: Credential::None, member: 1, opened: at(2), messages };
-    Cluster::with_two_puts().judge(Vec::new(), vec![stream]).is_none()
+    Cluster::with_two_puts().judge(Vec::new(), vec![stream])
 }
 
 #[test]
 fn a_watcher_gets_each_event_once_and_in_order() {
-    for (versions, is_right) in
-        [(&[1, 2][..], true), (&[1], true), (&[2], false), (&[1, 1], false), (&[2, 1], false)]
-    {
-        assert_eq!(may_get(versions.iter().map(|it| (*it, false))), is_right, "{versions:?}");
+    let wrong = Some("a watcher gets wrong events");
+    for (versions, problem) in [
+        (&[1, 2, 0][..], None),
+        (&[1], None),
+        (&[2], wrong),
+        (&[1, 1], wrong),
+        (&[2, 1], wrong),
+        (&[1, 0], Some("a watcher is told of progress before its events")),
+    ] {
+        let responses = Vec::from_iter(versions.iter().map(|it| (*it, false)));
+        assert_eq!(judge_watch(&responses).as_deref(), problem, "{versions:?}");
     }
 }
 
 #[test]
 fn only_a_fragment_before_further_events_announces_another() {
-    assert!(may_get([(1, true), (2, false)].into_iter()));
-    assert!(!may_get([(1, true), (2, true)].into_iter()));
+    assert!(judge_watch(&[(1, true), (2, false)]).is_none());
+    assert!(judge_watch(&[(1, true), (2, true)]).is_some());
 }
 
 /// The keys `l/1` and `l/2` are created at the indexes 1 and 2, and deleted at the indexes 4 and 7.
