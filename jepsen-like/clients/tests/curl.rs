@@ -3,9 +3,8 @@
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 
-use clients::daemon::{Cluster, Member};
-use clients::foreign::Foreign;
-use clients::{daemon_binary, load};
+use clients::daemon::Member;
+use clients::foreign::cluster;
 
 /// A command for a POST request to `path`.
 fn curl(member: &Member, path: &str, body: &str) -> Command {
@@ -24,8 +23,7 @@ fn post(member: &Member, path: &str, body: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_documented_requests_have_the_documented_responses() {
-    let cluster = Cluster::start(&daemon_binary(), 1);
-    load::leader::<Foreign>(&cluster).await;
+    let (cluster, _) = cluster(1).await;
     let [member] = cluster.members.as_slice() else { panic!("one member was asked for") };
 
     let mut watching = curl(member, "/v3/watch", r#"{"create_request": {"key":"Zm9v"} }"#);

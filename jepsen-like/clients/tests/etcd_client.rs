@@ -4,21 +4,14 @@ use clients::daemon::{Cluster, eventually};
 use clients::foreign::{Foreign, cluster, connect, message};
 use clients::{daemon_binary, load};
 use etcd_client::{
-    Client, CompactionOptions, Compare, CompareOp, DeleteOptions, EventType, GetOptions,
-    PutOptions, SortOrder, SortTarget, Txn, TxnOp, TxnOpResponse, WatchOptions,
+    CompactionOptions, Compare, CompareOp, DeleteOptions, EventType, GetOptions, PutOptions,
+    SortOrder, SortTarget, Txn, TxnOp, TxnOpResponse, WatchOptions,
 };
-
-/// Runs a test with one member and with three.
-async fn with_clusters(test: impl AsyncFn(&Cluster, Client)) {
-    for size in [1, 3] {
-        let (cluster, client) = cluster(size).await;
-        test(&cluster, client).await;
-    }
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn keys_are_written_read_and_deleted() {
-    with_clusters(async |_, mut client| {
+    for size in [1, 3] {
+        let (_cluster, mut client) = cluster(size).await;
         let first = client.put("a", "1", None).await.unwrap();
         assert_eq!(first.header().unwrap().revision(), 2);
         let options = PutOptions::new().with_prev_key();
@@ -59,13 +52,13 @@ async fn keys_are_written_read_and_deleted() {
         let deleted = client.delete("c", Some(options)).await.unwrap();
         assert_eq!((deleted.deleted(), deleted.prev_kvs().len()), (2, 2));
         assert_eq!(client.delete("c", None).await.unwrap().deleted(), 0);
-    })
-    .await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn transactions_compare_branch_and_nest() {
-    with_clusters(async |_, mut client| {
+    for size in [1, 3] {
+        let (_cluster, mut client) = cluster(size).await;
         let take = || {
             Txn::new()
                 .when([Compare::create_revision("lock", CompareOp::Equal, 0)])
@@ -103,13 +96,13 @@ async fn transactions_compare_branch_and_nest() {
         let twice = [TxnOp::put("k", "1", None), TxnOp::put("k", "2", None)];
         let refused = client.txn(Txn::new().and_then(twice)).await.unwrap_err();
         assert_eq!(message(refused), "etcdserver: duplicate key given in txn request");
-    })
-    .await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn compacted_revisions_cannot_be_read_or_watched() {
-    with_clusters(async |_, mut client| {
+    for size in [1, 3] {
+        let (_cluster, mut client) = cluster(size).await;
         for value in ["1", "2", "3"] {
             client.put("k", value, None).await.unwrap();
         }
@@ -130,13 +123,13 @@ async fn compacted_revisions_cannot_be_read_or_watched() {
         }
         assert!(response.canceled());
         assert_eq!(response.compact_revision(), 3);
-    })
-    .await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_reports_puts_and_deletions_with_prev_kv() {
-    with_clusters(async |cluster, mut client| {
+    for size in [1, 3] {
+        let (cluster, mut client) = cluster(size).await;
         let options = WatchOptions::new().with_prefix().with_prev_key();
         let mut stream = client.watch("w/", Some(options)).await.unwrap();
         assert!(stream.message().await.unwrap().is_none_or(|response| response.created()));
@@ -147,7 +140,7 @@ async fn a_watch_reports_puts_and_deletions_with_prev_kv() {
             other.put("other", "x", None).await.unwrap();
         }
         let mut events = Vec::new();
-        while events.len() < 2 * cluster.members.len() {
+        while events.len() < 2 * size {
             events.extend(stream.message().await.unwrap().unwrap().events().to_vec());
         }
         for (pair, member) in events.chunks(2).zip(&cluster.members) {
@@ -166,14 +159,13 @@ async fn a_watch_reports_puts_and_deletions_with_prev_kv() {
         assert!(progress.events().is_empty());
         stream.cancel(0).await.unwrap();
         assert!(stream.message().await.unwrap().unwrap().canceled());
-    })
-    .await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_and_status_are_reported() {
-    with_clusters(async |cluster, mut client| {
-        let size = cluster.members.len();
+    for size in [1, 3] {
+        let (cluster, mut client) = cluster(size).await;
         let members = eventually("all members by name", async || {
             let list = client.member_list().await.ok()?;
             let named = list.members().iter().all(|member| !member.name().is_empty());
@@ -192,8 +184,7 @@ async fn members_and_status_are_reported() {
             assert!(members.iter().any(|member| member.id() == status.leader()));
             assert_eq!(status.version(), "3.7.1");
         }
-    })
-    .await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

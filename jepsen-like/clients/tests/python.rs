@@ -2,9 +2,7 @@
 
 use std::path::Path;
 
-use clients::daemon::Cluster;
-use clients::foreign::Foreign;
-use clients::{daemon_binary, load};
+use clients::foreign::cluster;
 use tokio::process::Command;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -19,8 +17,7 @@ async fn the_python_gateway_client_works() {
 
 /// Runs a script against a new member. The script prints one line per step.
 async fn assert_steps(script: &str, expected: usize) {
-    let cluster = Cluster::start(&daemon_binary(), 1);
-    load::leader::<Foreign>(&cluster).await;
+    let (cluster, _) = cluster(1).await;
     let [member] = cluster.members.as_slice() else { panic!("one member was asked for") };
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
     let output = Command::new(folder.join("target/python/bin/python"))

@@ -15,17 +15,17 @@ struct Store<'a> {
     endpoint: String,
 }
 
-impl Store<'_> {
+impl<'a> Store<'a> {
     /// Waits until the server answers reads.
-    async fn serves(&self) {
-        let what = format!("{} serves", self.endpoint);
+    async fn serving(etcdctl: &'a Etcdctl, endpoint: &str) -> Self {
         // The error "user name is empty" also proves that the server is running.
         let answers = || {
-            let output = self.etcdctl.run("etcdctl get any", &self.endpoint);
+            let output = etcdctl.run("etcdctl get any", endpoint);
             let complained = String::from_utf8_lossy(&output.stderr).into_owned();
             output.status.success() || complained.contains("user name is empty")
         };
-        eventually(&what, async || answers().then_some(())).await;
+        eventually(&format!("{endpoint} serves"), async || answers().then_some(())).await;
+        Self { etcdctl, endpoint: endpoint.to_owned() }
     }
 
     fn run(&self, line: &str) -> String {
@@ -138,8 +138,7 @@ async fn etcd_serves_what_a_snapshot_of_detcd_holds() {
     let scratch = Scratch::new();
     let member = Member::new(&daemon_binary(), scratch.path(), "saved");
     member.start();
-    let ours = Store { etcdctl: &release.etcdctl, endpoint: member.address() };
-    ours.serves().await;
+    let ours = Store::serving(&release.etcdctl, &member.address()).await;
     let lease = ours.fill();
     let (file, restored) = (scratch.path().join("file.db"), scratch.path().join("restored"));
     ours.save(&file);
@@ -150,8 +149,7 @@ async fn etcd_serves_what_a_snapshot_of_detcd_holds() {
     tool(etcdutl, &["snapshot", "restore", text(&file), "--data-dir", text(&restored)]);
 
     let server = release.start(&restored);
-    let theirs = Store { etcdctl: &release.etcdctl, endpoint: server.endpoint.clone() };
-    theirs.serves().await;
+    let theirs = Store::serving(&release.etcdctl, &server.endpoint).await;
     for (theirs, ours) in theirs.tell(&lease).into_iter().zip(ours.tell(&lease)) {
         assert_eq!(theirs, ours);
     }
@@ -166,8 +164,7 @@ async fn detcd_serves_what_a_snapshot_of_etcd_holds() {
     for release in releases {
         let scratch = Scratch::new();
         let server = release.start(&scratch.path().join("saved"));
-        let theirs = Store { etcdctl: &release.etcdctl, endpoint: server.endpoint.clone() };
-        theirs.serves().await;
+        let theirs = Store::serving(&release.etcdctl, &server.endpoint).await;
         let lease = theirs.fill();
         let file = scratch.path().join("file.db");
         theirs.save(&file);
@@ -181,8 +178,7 @@ async fn detcd_serves_what_a_snapshot_of_etcd_holds() {
         let restore = ["snapshot", "restore", text(&file)];
         tool(&detcdutl, &[&restore[..], &flags, &own].concat());
         member.start();
-        let ours = Store { etcdctl: &release.etcdctl, endpoint: member.address() };
-        ours.serves().await;
+        let ours = Store::serving(&release.etcdctl, &member.address()).await;
         for (ours, theirs) in ours.tell(&lease).into_iter().zip(theirs.tell(&lease)) {
             assert_eq!(ours, theirs, "{}", release.etcd.display());
         }
