@@ -8,6 +8,8 @@ use scenarios::run::{Options, judge, simulate};
 use scenarios::script::parse;
 use scenarios::swarm;
 
+use crate::support::{assert_verdict, run_plan};
+
 /// All members forget the same writes, which none of them can notice.
 const ROLLBACK: &str = "at 1s copy-volume all as old\n\
                         at 2s attach-volume all from old\n\
@@ -24,7 +26,7 @@ fn plan(lines: &str) -> Plan {
 #[test]
 fn a_loss_that_no_member_can_notice_passes() {
     let plan = plan(ROLLBACK);
-    let ran = simulate(&plan, 7, &Options::default());
+    let ran = run_plan(&plan, 7);
     let judged = judge(&plan, &ran);
     assert_eq!(judged.verdict, Verdict::Pass, "{:?}", judged.findings);
     let as_one = jepsen_like::checker::check_beginning(&ran.history, &Default::default());
@@ -43,8 +45,7 @@ fn a_wrong_answer_in_the_second_history_is_found() {
 #[test]
 fn damage_to_an_empty_volume_makes_a_script_inconclusive() {
     let plan = plan("self-repair yes\nat 1s detach-volume 1 as gone\nat 2s damage-volume 1 value");
-    let judged = judge(&plan, &simulate(&plan, 7, &Options::default()));
-    assert_eq!(judged.verdict, Verdict::Inconclusive, "{:?}", judged.findings);
+    assert_verdict(&plan, 7, Verdict::Inconclusive);
 }
 
 #[test]
@@ -63,14 +64,13 @@ fn scripts_that_the_checkers_cannot_judge_are_refused() {
 #[test]
 fn a_run_with_accidents_repeats_its_events() {
     for seed in 0..3 {
-        let digest = || simulate(&swarm::accident_plan(seed), seed, &Options::default()).digest;
+        let digest = || run_plan(&swarm::accident_plan(seed), seed).digest;
         assert_eq!(digest(), digest(), "seed {seed}");
     }
 }
 
 fn assert_passes(plan: &Plan, seed: u64) {
-    let judged = judge(plan, &simulate(plan, seed, &Options::default()));
-    assert_eq!(judged.verdict, Verdict::Pass, "seed {seed}: {:?}", judged.findings);
+    assert_verdict(plan, seed, Verdict::Pass);
 }
 
 #[test]

@@ -3,11 +3,10 @@
 use reports::Verdict;
 use scenarios::campaign;
 use scenarios::plan::{Actor, Drill, Plan};
-use scenarios::run::{Options, judge, simulate};
 use scenarios::script::parse;
 use sim_allocator as _;
 
-use crate::support::plan_of;
+use crate::support::{assert_verdict, plan_of};
 
 fn plan(settings: &str) -> Plan {
     plan_of(&format!("clients 1\npace 200ms\nduration 3s\nquick-end yes\n{settings}\n"))
@@ -16,17 +15,15 @@ fn plan(settings: &str) -> Plan {
 #[test]
 fn all_actors_work_in_one_run_with_users() {
     let plan = plan("users 2\naudit yes\nactors callers settings monitor export undo takeover");
-    let judged = judge(&plan, &simulate(&plan, 1, &Options::default()));
-    assert_eq!((judged.verdict, judged.findings), (Verdict::Pass, vec![]));
-    assert!(judged.reached["the actor callers did its work"] >= 100);
+    let run = assert_verdict(&plan, 1, Verdict::Pass);
+    assert_eq!(run.findings, []);
+    assert!(run.reached["the actor callers did its work"] >= 100);
 }
 
 #[test]
 fn a_script_whose_actor_cannot_work_is_inconclusive() {
-    let plan = plan("quota 400000\nactors takeover");
-    let judged = judge(&plan, &simulate(&plan, 1, &Options::default()));
-    assert_eq!(judged.verdict, Verdict::Inconclusive);
-    assert!(judged.reached.keys().any(|it| it.starts_with("skipped")), "{:?}", judged.reached);
+    let run = assert_verdict(&plan("quota 400000\nactors takeover"), 1, Verdict::Inconclusive);
+    assert!(run.reached.keys().any(|it| it.starts_with("skipped")), "{:?}", run.reached);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Tests `cargo sim` as a process: its exit codes, and its files after it was stopped or killed.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -9,18 +9,11 @@ use std::time::{Duration, Instant};
 use jepsen_like::history::Writer;
 use reports::Results;
 use scenarios::campaign::find;
-use scenarios::run::{Options, simulate};
+
+use crate::support::{folder, run_plan};
 
 /// The arguments for a campaign of very short runs. It has so many seeds that it is still running when a test stops it.
 const MANY: [&str; 4] = ["scripted", "single-member", "--seeds", "0..100000"];
-
-/// An empty folder for one test.
-fn folder(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("command-{name}"));
-    drop(fs::remove_dir_all(&folder));
-    fs::create_dir_all(&folder).expect("the folder is writable");
-    folder
-}
 
 fn command(folder: &Path, words: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_scenarios"));
@@ -31,6 +24,15 @@ fn command(folder: &Path, words: &[&str]) -> Command {
 
 fn done(folder: &Path, words: &[&str]) -> Output {
     command(folder, words).output().expect("the program starts")
+}
+
+/// Checks the exit code of a command, and returns its standard output.
+#[track_caller]
+fn exits(code: i32, folder: &Path, words: &[&str]) -> String {
+    let output = done(folder, words);
+    let said = text(&output.stdout);
+    assert_eq!(output.status.code(), Some(code), "{words:?}: {said}{}", text(&output.stderr));
+    said
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -54,20 +56,20 @@ fn runs(path: &Path) -> usize {
     text.lines().filter(|line| line.starts_with("{\"run\"")).count()
 }
 
-fn send(signal: &str, child: &Child) {
+/// Sends a signal to a campaign, and returns its exit code and its standard output.
+fn stop(signal: &str, child: Child) -> (Option<i32>, String) {
     let sent = Command::new("kill").args([signal, &child.id().to_string()]).status();
     assert!(sent.expect("there is `kill`").success());
+    let output = child.wait_with_output().expect("it ends");
+    (output.status.code(), text(&output.stdout))
 }
 
 #[test]
 fn a_campaign_stopped_by_a_signal_writes_its_report() {
     for signal in ["-INT", "-TERM"] {
         let folder = folder(&format!("stopped{signal}"));
-        let child = under_way(&folder, &MANY);
-        send(signal, &child);
-        let output = child.wait_with_output().expect("it ends");
-        let said = text(&output.stdout);
-        assert_eq!(output.status.code(), Some(2), "{said}");
+        let (code, said) = stop(signal, under_way(&folder, &MANY));
+        assert_eq!(code, Some(2), "{said}");
         assert!(said.contains("runs that were asked for") && said.contains("TOO FEW"), "{said}");
         assert!(folder.join("index.html").exists() && folder.join("junit.xml").exists());
         assert_eq!(Results::read(&folder.join("results.jsonl")).unwrap().wall_us, None);
@@ -77,15 +79,12 @@ fn a_campaign_stopped_by_a_signal_writes_its_report() {
 #[test]
 fn an_unlimited_soak_counts_as_complete_after_a_signal() {
     let folder = folder("soak");
-    let child = under_way(&folder, &["soak", "--base-seed", "0"]);
-    send("-TERM", &child);
-    let output = child.wait_with_output().expect("it ends");
-    let said = text(&output.stdout);
+    let (code, said) = stop("-TERM", under_way(&folder, &["soak", "--base-seed", "0"]));
     assert!(!said.contains("asked for"), "{said}");
     assert!(Results::read(&folder.join("results.jsonl")).unwrap().wall_us.is_some());
     // After so few runs, the campaign may miss its minimum counts, which makes it inconclusive.
-    let code = if said.contains("\npass: report in") { 0 } else { 2 };
-    assert_eq!(output.status.code(), Some(code), "{said}");
+    let expected = if said.contains("\npass: report in") { 0 } else { 2 };
+    assert_eq!(code, Some(expected), "{said}");
 }
 
 #[test]
@@ -96,8 +95,7 @@ fn later_commands_keep_the_results_of_a_killed_campaign() {
     child.wait().expect("it was killed");
     let results = folder.join("results.jsonl");
     let found = runs(&results);
-    let replayed = done(&folder, &["run", "single-member", "--seed", "0"]);
-    assert_eq!(replayed.status.code(), Some(0), "{}", text(&replayed.stdout));
+    exits(0, &folder, &["run", "single-member", "--seed", "0"]);
     assert_eq!(runs(&results), found, "a replay has touched the results");
     let next = done(&folder, &["scripted", "single-member", "--seeds", "0..1"]);
     let aside = folder.join("results.unfinished-1.jsonl");
@@ -105,9 +103,8 @@ fn later_commands_keep_the_results_of_a_killed_campaign() {
     assert!(hint.contains(&format!("merge {}", aside.display())), "{hint}");
     assert_eq!((runs(&results), runs(&aside)), (1, found));
     let pages = folder.join("unfinished");
-    let merged = done(&pages, &["merge", &aside.to_string_lossy()]);
-    assert_eq!(merged.status.code(), Some(2), "{}", text(&merged.stderr));
-    assert!(text(&merged.stdout).contains("of the runs themselves"), "{}", text(&merged.stdout));
+    let said = exits(2, &pages, &["merge", &aside.to_string_lossy()]);
+    assert!(said.contains("of the runs themselves"), "{said}");
     assert!(pages.join("index.html").exists());
 }
 
@@ -116,7 +113,7 @@ fn a_history_is_judged_as_its_run_was() {
     let folder = folder("judge");
     let path = folder.join("swarm-2.jsonl");
     let plan = find("swarm").expect("it is there").plan(2);
-    let ran = simulate(&plan, 2, &Options::default());
+    let ran = run_plan(&plan, 2);
     let mut writer = Writer::new(Vec::new());
     writer.write_all(&ran.history).expect("writing to a Vec does not fail");
     let whole = writer.finish().expect("flushing a Vec does not fail");
@@ -163,7 +160,7 @@ fn a_typo_has_the_exit_code_of_invalid_input() {
     assert_eq!(output.status.code(), Some(4));
     assert!(text(&output.stderr).ends_with("did you mean `leader`?\n"));
     for words in [["run", "--sead"], ["judge", "missing.jsonl"], ["merge", "missing.jsonl"]] {
-        assert_eq!(done(&folder, &words).status.code(), Some(4), "{words:?}");
+        exits(4, &folder, &words);
     }
 }
 
@@ -182,8 +179,7 @@ fn the_verbose_log_names_members_and_omits_libraries() {
 
 #[test]
 fn a_shard_without_runs_is_no_pass() {
-    let output = done(&folder("empty-shard"), &["run", "single-member", "--shard", "1/2"]);
-    assert_eq!(output.status.code(), Some(2));
+    exits(2, &folder("empty-shard"), &["run", "single-member", "--shard", "1/2"]);
 }
 
 #[test]
@@ -199,7 +195,7 @@ fn a_pass_removes_the_history_of_an_earlier_failure() {
     let history = folder.join("runs/single-member-0.jsonl");
     fs::create_dir(folder.join("runs")).unwrap();
     fs::write(&history, "").unwrap();
-    assert!(done(&folder, &["run", "single-member"]).status.success());
+    exits(0, &folder, &["run", "single-member"]);
     assert!(!history.exists());
 }
 
@@ -208,7 +204,7 @@ fn a_pass_removes_the_pages_of_an_earlier_failure() {
     let folder = folder("stale-pages");
     let pages = ["single-member-0.html", "single-member-0.txt"].map(|name| folder.join(name));
     pages.iter().for_each(|page| fs::write(page, "").unwrap());
-    assert!(done(&folder, &["scripted", "single-member:0"]).status.success());
+    exits(0, &folder, &["scripted", "single-member:0"]);
     assert!(!pages.iter().any(|page| page.exists()));
 }
 
@@ -218,17 +214,14 @@ fn the_timers_of_many_failed_heartbeats_are_no_leak() {
     let folder = folder("timers");
     let lines = "snapshot-count 100\nelection-timeout 500ms\nheartbeat 1ms\noverwrites 500\nclients 1\npace 1s\n\
                  watchers 0\nduration 2s\nat 1s lose-disk follower";
-    let output = done(&folder, &["run", &script(&folder, lines)]);
-    assert!(output.status.success(), "{}", text(&output.stdout));
+    exits(0, &folder, &["run", &script(&folder, lines)]);
 }
 
 #[test]
 fn a_check_runs_own_scripts() {
     let folder = folder("check");
     let own = script(&folder, "duration 2s\nat 1s kill learner");
-    let output = done(&folder, &["check", "--budget", "1s", "--base-seed", "0", &own]);
-    let said = text(&output.stdout);
-    assert_eq!(output.status.code(), Some(2), "{said}");
+    let said = exits(2, &folder, &["check", "--budget", "1s", "--base-seed", "0", &own]);
     assert!(said.contains("`kill` had no effect"), "{said}");
     assert!(said.contains(" scenarios were not run: "), "{said}");
 }
@@ -238,11 +231,9 @@ fn cause_says_when_a_failure_became_inevitable() {
     let folder = folder("cause");
     let steps = "at 1s cut 1 from clients\nat 1s check serves within 100ms";
     let own = script(&folder, &format!("members 1\nclients 1\nwatchers 0\nduration 2s\n{steps}"));
-    let output = done(&folder, &["cause", &own, "--budget", "1h"]);
-    let said = text(&output.stdout);
-    assert_eq!(output.status.code(), Some(1), "{said}");
+    let said = exits(1, &folder, &["cause", &own, "--budget", "1h"]);
     assert!(said.contains("inevitable from the start") && said.contains("8 of 8"), "{said}");
-    assert_eq!(done(&folder, &["cause", "single-member"]).status.code(), Some(4));
+    exits(4, &folder, &["cause", "single-member"]);
 }
 
 #[test]
@@ -254,9 +245,7 @@ fn a_failing_run_shrinks_to_a_script_that_fails() {
     let name = format!("{}.html", reports::failure_name(&own, 0));
     done(&folder, &["scripted", &own, "--seeds", "0..1"]);
     assert!(fs::read_to_string(folder.join(&name)).unwrap().contains(" -- shrink "));
-    let output = done(&folder, &["shrink", &own, "--budget", "1h"]);
-    let said = text(&output.stdout);
-    assert_eq!(output.status.code(), Some(1), "{said}");
+    let said = exits(1, &folder, &["shrink", &own, "--budget", "1h"]);
     for pages in [folder.clone(), folder.join("runs")] {
         let page = fs::read_to_string(pages.join(&name)).unwrap();
         let link = page.split_once("href=\"./").unwrap().1.split_once('"').unwrap().0;
@@ -266,6 +255,6 @@ fn a_failing_run_shrinks_to_a_script_that_fails() {
     let saved = said.lines().find_map(|line| line.strip_prefix("script: ")).unwrap();
     let shown = text(&done(&folder, &["show", saved]).stdout);
     assert!(shown.contains("clients 0") && !shown.contains("pause"), "{shown}");
-    assert_eq!(done(&folder, &["run", saved]).status.code(), Some(1));
-    assert_eq!(done(&folder, &["shrink", "single-member"]).status.code(), Some(4));
+    exits(1, &folder, &["run", saved]);
+    exits(4, &folder, &["shrink", "single-member"]);
 }

@@ -4,9 +4,10 @@
 use std::fs;
 
 use reports::Verdict;
-use scenarios::campaign::{Details, Planner, run_one};
 use scenarios::script::parse;
 use scenarios::swarm;
+
+use crate::support::assert_verdict;
 
 #[test]
 #[ignore = "takes two minutes; .ci/nightly runs it"]
@@ -26,7 +27,6 @@ fn seeds_that_failed_pass() {
         (seed.parse().unwrap(), parse(swarm::NAME, &fs::read_to_string(&path).unwrap()).unwrap())
     });
     for (seed, plan) in long.into_iter().chain(saved) {
-        let run = run_one(&Planner::Script(plan), seed, &Details::default());
-        assert_eq!(run.verdict, Verdict::Pass, "seed {seed}: {:?}", run.findings);
+        assert_verdict(&plan, seed, Verdict::Pass);
     }
 }

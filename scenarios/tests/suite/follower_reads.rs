@@ -1,12 +1,11 @@
 //! Tests linearizable reads through a follower. In a cluster of three, the leader and the follower that asks are a
 //! quorum, so the leader needs no confirmation from the other follower.
 
-use jepsen_like::history::Event;
 use jepsen_like::observation::Fact;
 use reports::Verdict;
 use scenarios::run::judge;
 
-use crate::support::{plan_of, run_plan};
+use crate::support::{observations, plan_of, run_plan};
 
 /// Runs a cluster without faults and with one client. Returns how many read indexes the followers received, and how
 /// many quorum checks the leader made for these reads.
@@ -16,8 +15,7 @@ fn rounds(members: usize) -> (usize, usize) {
     let ran = run_plan(&plan, 7);
     assert_eq!(judge(&plan, &ran).verdict, Verdict::Pass);
     let (mut asking, mut answered, mut confirmed) = (false, 0, 0);
-    for event in &ran.history.events {
-        let Event::Observed(seen) = event else { continue };
+    for seen in observations(&ran) {
         match seen.fact {
             Fact::ReadAsked => asking = true,
             Fact::ReadBegun if asking => confirmed += 1,

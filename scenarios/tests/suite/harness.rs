@@ -7,17 +7,12 @@
 
 use std::collections::BTreeMap;
 
-use jepsen_like::history::Event;
 use jepsen_like::observation::Fact;
 use reports::{Run, Verdict};
 use scenarios::campaign::{Details, Planner, run_one};
-use scenarios::plan::{Counter, MinimumCount, Plan};
+use scenarios::plan::{Counter, MinimumCount};
 
-use crate::support::{plan_of, run_plan};
-
-fn run(plan: Plan) -> Run {
-    run_one(&Planner::Script(plan), 7, &Details::default())
-}
+use crate::support::{assert_verdict, observations, plan_of, run_plan};
 
 /// Returns the checker name and the message of each finding.
 fn found(run: &Run) -> Vec<(&str, &str)> {
@@ -32,8 +27,7 @@ const QUIET: &str = "members 3\nclients 2\nduration 3s\nat 1s pause follower for
 #[test]
 fn h1_a_run_that_must_fail_fails() {
     let canary = "members 3\nduration 4s\nat 1s kill all\nat 1100ms check serves within 1s\n";
-    let run = run(plan_of(canary));
-    assert_eq!(run.verdict, Verdict::Violation, "{:?}", found(&run));
+    let run = assert_verdict(&plan_of(canary), 7, Verdict::Violation);
     assert!(found(&run).iter().any(|(checker, _)| *checker == "availability"), "{:?}", found(&run));
     assert_eq!(run.verdict.exit_code(), 1);
     assert!(run.story.is_some(), "a failed run has a detailed report");
@@ -41,9 +35,8 @@ fn h1_a_run_that_must_fail_fails() {
 
 #[test]
 fn check_serves_fails_if_it_selects_no_member() {
-    let run =
-        run(plan_of("members 3\nduration 4s\nat 2s check serves through learner within 1s\n"));
-    assert_eq!(run.verdict, Verdict::Violation, "{:?}", found(&run));
+    let plan = plan_of("members 3\nduration 4s\nat 2s check serves through learner within 1s\n");
+    let run = assert_verdict(&plan, 7, Verdict::Violation);
     let [(checker, message)] = found(&run)[..] else { panic!("{:?}", found(&run)) };
     assert_eq!(checker, "availability");
     assert!(message.contains("through `learner`") && message.contains("no member"), "{message}");
@@ -63,16 +56,14 @@ fn check_serves_needs_an_acknowledgement_before_its_deadline() {
 
 #[test]
 fn a_run_with_a_harmless_fault_passes() {
-    let run = run(plan_of(QUIET));
-    assert_eq!(run.verdict, Verdict::Pass, "{:?}", found(&run));
+    assert_verdict(&plan_of(QUIET), 7, Verdict::Pass);
 }
 
 #[test]
 fn h4_a_run_below_a_minimum_count_is_inconclusive() {
     let mut plan = plan_of(QUIET);
     plan.floors.push(MinimumCount { counter: Counter::Crashes, at_least: 1 });
-    let run = run(plan);
-    assert_eq!(run.verdict, Verdict::Inconclusive, "{:?}", found(&run));
+    let run = assert_verdict(&plan, 7, Verdict::Inconclusive);
     assert_eq!(run.verdict.exit_code(), 2);
     assert!(found(&run)[0].1.contains("0 crashes"), "{:?}", found(&run));
 }
@@ -80,8 +71,8 @@ fn h4_a_run_below_a_minimum_count_is_inconclusive() {
 #[test]
 fn h5_a_fault_that_affects_no_member_is_inconclusive() {
     // The cluster has no learner, so `kill learner` affects no member.
-    let run = run(plan_of(&format!("{QUIET}at 2s kill learner\n")));
-    assert_eq!(run.verdict, Verdict::Inconclusive, "{:?}", found(&run));
+    let plan = plan_of(&format!("{QUIET}at 2s kill learner\n"));
+    let run = assert_verdict(&plan, 7, Verdict::Inconclusive);
     assert!(found(&run)[0].1.contains("`kill` had no effect"), "{:?}", found(&run));
 }
 
@@ -90,9 +81,8 @@ fn a_fault_for_a_replaced_member_does_not_hit_its_replacement() {
     // Member 2's replacement reuses its machine, so `fill-disk 2` must not hit the replacement.
     let script = "members 3\nclients 2\nduration 12s\nat 1s lose-disk 2\nat 2s replace-member 2\n\
                   at 8s fill-disk 2 for 2s\nat 8s burst 50\n";
-    let run = run(plan_of(script));
+    let run = assert_verdict(&plan_of(script), 7, Verdict::Inconclusive);
     let found = found(&run);
-    assert_eq!(run.verdict, Verdict::Inconclusive, "{found:?}");
     assert!(found.iter().all(|(_, message)| message.contains("fill-disk")), "{found:?}");
 }
 
@@ -100,11 +90,8 @@ fn a_fault_for_a_replaced_member_does_not_hit_its_replacement() {
 fn the_history_records_the_stop_of_a_removed_member() {
     let ran = run_plan(&plan_of("members 3\nclients 1\nduration 8s\nat 1s remove-member 2\n"), 1);
     assert!(ran.faults.iter().all(|fault| fault.ended().is_none()), "{:?}", ran.faults);
-    let stopped = ran.history.events.iter().filter_map(|event| match event {
-        Event::Observed(seen) if seen.fact == Fact::Stopped => Some(seen.member),
-        _ => None,
-    });
-    assert_eq!(Vec::from_iter(stopped), [2]);
+    let stops = observations(&ran).filter(|seen| seen.fact == Fact::Stopped);
+    assert_eq!(Vec::from_iter(stops.map(|seen| seen.member)), [2]);
 }
 
 #[test]
@@ -114,13 +101,12 @@ fn no_disk_is_damaged_while_the_membership_is_changed() {
     let script =
         "members 5\nsnapshot-count 20\nclients 2\nduration 8s\nat 1s kill 4\nat 1s kill 5\n";
     let damage = "at 5s flip-bit 1 files state\nat 6s restart all\n";
-    let spared = run(plan_of(&format!("{script}at 2s remove-member 3\n{damage}")));
-    let is_spared = |run: &Run| {
-        found(run).iter().any(|(_, message)| message.contains("`flip-bit` had no effect"))
-    };
-    assert!(is_spared(&spared), "{:?}", found(&spared));
-    let damaged = run(plan_of(&format!("{script}{damage}")));
-    assert!(!is_spared(&damaged), "{:?}", found(&damaged));
+    for (change, is_spared) in [("at 2s remove-member 3\n", true), ("", false)] {
+        let plan = plan_of(&format!("{script}{change}{damage}"));
+        let findings = run_one(&Planner::Script(plan), 7, &Details::default()).findings;
+        let spared = findings.iter().any(|it| it.message.contains("`flip-bit` had no effect"));
+        assert_eq!(spared, is_spared, "{findings:?}");
+    }
 }
 
 /// The harness uses the reported membership to decide which disks it may damage without losing a quorum. If a restarted
@@ -131,8 +117,7 @@ fn a_restarted_member_reports_its_membership() {
     let ran = run_plan(&plan_of(script), 7);
     let mut starts = BTreeMap::new();
     let mut told = BTreeMap::new();
-    for event in &ran.history.events {
-        let Event::Observed(seen) = event else { continue };
+    for seen in observations(&ran) {
         match &seen.fact {
             Fact::Started { .. } => *starts.entry(seen.member).or_default() += 1,
             Fact::Membership { voters, .. } if starts.get(&seen.member) == Some(&2) => {

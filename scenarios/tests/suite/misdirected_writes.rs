@@ -1,13 +1,11 @@
 //! Tests runs with misdirected writes. A member that reads a disk with such damage must refuse to start.
 
-use jepsen_like::history::Event;
 use jepsen_like::observation::Fact;
 use reports::Verdict;
-use scenarios::campaign::{Details, Planner, run_one};
 use scenarios::plan::Plan;
 use scenarios::run::Ran;
 
-use crate::support::{plan_of, run_plan};
+use crate::support::{assert_verdict, observations, plan_of, run_plan};
 
 /// Builds a plan that names a follower "hit", executes the given script lines, and then restarts that follower.
 fn plan(hit: &str) -> Plan {
@@ -19,8 +17,7 @@ fn plan(hit: &str) -> Plan {
 
 /// Counts the successful starts of members. A member that finds damage in its database or log does not start.
 fn starts(ran: &Ran) -> usize {
-    let is_start = |event: &&Event| matches!(event, Event::Observed(seen) if matches!(seen.fact, Fact::Started { .. }));
-    ran.history.events.iter().filter(is_start).count()
+    observations(ran).filter(|seen| matches!(seen.fact, Fact::Started { .. })).count()
 }
 
 #[test]
@@ -39,8 +36,7 @@ fn a_log_with_a_hole_is_refused() {
 #[test]
 fn a_misdirected_write_is_counted_and_loses_no_acknowledged_data() {
     let plan = plan("at 1s misdirect-write hit files wal\n");
-    let run = run_one(&Planner::Script(plan), 7, &Details::default());
-    assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.findings);
+    let run = assert_verdict(&plan, 7, Verdict::Pass);
     let counts = &run.ledger.as_ref().expect("every run counts its faults").counts;
     assert_eq!(counts.get("misdirected writes"), Some(&1), "{counts:?}");
     assert!(counts.contains_key("members that stopped because of their disks"), "{counts:?}");
@@ -49,8 +45,7 @@ fn a_misdirected_write_is_counted_and_loses_no_acknowledged_data() {
 #[test]
 fn a_misdirection_that_hits_no_write_is_inconclusive() {
     let plan = plan("at 1s misdirect-write hit files state.redb.new\n");
-    let run = run_one(&Planner::Script(plan), 7, &Details::default());
-    assert_eq!(run.verdict, Verdict::Inconclusive, "{:?}", run.findings);
+    let run = assert_verdict(&plan, 7, Verdict::Inconclusive);
     let told = run.findings.iter().any(|finding| {
         finding.message.contains("`misdirect-write` had no effect")
             && finding.message.contains("made no further write")

@@ -1,17 +1,13 @@
 //! Tests that the results of the `mutants` command survive the end of its process.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use scenarios::mutants::{Fate, Kill, Mutant, Row, Scoreboard, Trial};
 
-const TRIAL: Trial = Trial { first: 7, seeds: 400, campaigns: 3 };
+use crate::support::folder;
 
-fn folder(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("scoreboard-{name}"));
-    drop(fs::remove_dir_all(&folder));
-    folder
-}
+const TRIAL: Trial = Trial { first: 7, seeds: 400, campaigns: 3 };
 
 fn mutants() -> Vec<Mutant> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("mutants");
@@ -41,7 +37,7 @@ fn row(mutant: &Mutant, fate: &Fate) -> Row {
 
 #[test]
 fn results_are_saved_at_once_and_reused_when_resuming() {
-    let folder = folder("rows");
+    let folder = folder("scoreboard").join("new");
     let all = mutants();
     let [one, two, three] = &all[..] else { panic!("there are {}", all.len()) };
     let mut board = Scoreboard::open(&folder).unwrap();

@@ -64,27 +64,27 @@ fn promoting_a_voter_is_not_a_membership_change() {
     assert_eq!((ran.struck.get("promote"), ran.counts.changes), (None, 0));
 }
 
-fn doubts(steps: &str) -> Vec<String> {
-    let findings = judge(&plan(steps), &ran(steps)).findings;
-    findings.iter().map(|it| it.message.replace("too little happened: ", "")).collect()
-}
-
 #[test]
-fn a_script_is_inconclusive_if_it_never_sends_one_of_its_requests() {
-    let steps = "at 1s promote 2\nat 2s kill 3\nat 2s defragment 3";
-    assert_eq!(doubts(steps), ["`promote` had no effect: member 2 was not a learner"]);
-}
-
-#[test]
-fn a_script_is_inconclusive_if_one_of_its_steps_matches_no_member() {
-    let steps = "at 1s kill 1\nat 2s kill learner";
-    assert_eq!(doubts(steps), ["a step `kill` had no effect: no member matched `learner`"]);
-}
-
-#[test]
-fn a_partition_does_nothing_if_it_matches_no_member() {
-    let steps = "at 1s partition minority learner\nat 2s partition majority learner";
-    assert_eq!(doubts(steps), ["`partition` had no effect: no member matched `learner`"]);
+fn a_script_is_inconclusive_if_one_of_its_steps_has_no_effect() {
+    let no_learner = "no member matched `learner`";
+    for (steps, step, reason) in [
+        (
+            "at 1s promote 2\nat 2s kill 3\nat 2s defragment 3",
+            "`promote`",
+            "member 2 was not a learner",
+        ),
+        ("at 1s kill 1\nat 2s kill learner", "a step `kill`", no_learner),
+        (
+            "at 1s partition minority learner\nat 2s partition majority learner",
+            "`partition`",
+            no_learner,
+        ),
+        ("at 1s restart 1", "`restart`", "no selected member was down"),
+    ] {
+        let findings = judge(&plan(steps), &ran(steps)).findings;
+        let doubts = findings.iter().map(|it| it.message.replace("too little happened: ", ""));
+        assert_eq!(Vec::from_iter(doubts), [format!("{step} had no effect: {reason}")]);
+    }
 }
 
 #[test]
@@ -140,11 +140,6 @@ fn heal_and_remember_are_listed_if_they_do_nothing() {
 fn a_step_for_one_member_takes_the_lowest_number_of_a_group() {
     let ran = ran("at 1s remember all as first\nat 2s kill first");
     assert_eq!(ran.faults[0].member, Some(1));
-}
-
-#[test]
-fn a_script_without_faults_is_inconclusive_if_it_restarts_a_member() {
-    assert_eq!(doubts("at 1s restart 1"), ["`restart` had no effect: no selected member was down"]);
 }
 
 #[test]

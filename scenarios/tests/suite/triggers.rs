@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
-use jepsen_like::history::Event;
 use jepsen_like::observation::{Fact, Role};
 use reports::Verdict;
 use scenarios::run::{Ran, judge};
 
-use crate::support::{plan_of, run_plan};
+use crate::support::{observations, plan_of, run_plan};
 
 fn run(steps: &str) -> (Ran, Verdict) {
     let plan = plan_of(&format!("clients 1\nwatchers 0\nduration 3s\n{steps}"));
@@ -23,10 +22,7 @@ fn a_fault_hits_the_member_at_its_event_and_later_steps_keep_their_distance() {
                               at 1s kill winner\nat 2s restart winner");
     assert_eq!(verdict, Verdict::Pass);
     let is_election = |fact: &Fact| matches!(fact, Fact::Role { role: Role::Leader, .. });
-    let elected = ran.history.events.iter().find_map(|event| match event {
-        Event::Observed(seen) if seen.time > 0 && is_election(&seen.fact) => Some(seen),
-        _ => None,
-    });
+    let elected = observations(&ran).find(|seen| seen.time > 0 && is_election(&seen.fact));
     let (elected, kill) = (elected.expect("a new leader is elected"), &ran.faults[1]);
     assert_eq!(kill.member.map(|member| member as u64), Some(elected.member));
     assert!(kill.from.abs_diff(Duration::from_micros(elected.time)) < Duration::from_millis(2));
