@@ -241,39 +241,32 @@ fn verdict(campaign: &Campaign) -> Verdict {
 #[cfg(test)]
 mod tests {
     use reports::MinimumCount;
+    use reports::Verdict::{HarnessError, Inconclusive, Pass, Violation};
 
     use super::*;
     use crate::plan::Counter;
 
-    fn campaign(verdicts: &[(Verdict, usize)], floors: Vec<MinimumCount>) -> Campaign {
-        let run = |verdict| Run { verdict, simulated_us: 1, wall_us: 1, ..Run::default() };
-        let runs = verdicts.iter().flat_map(|(verdict, count)| (0..*count).map(|_| run(*verdict)));
-        Campaign {
-            verdict: Verdict::Pass,
-            wall_us: 1,
-            jobs: 1,
-            floors,
-            scenarios: vec![Scenario {
-                name: String::new(),
-                about: String::new(),
-                runs: runs.collect(),
-            }],
-            ..Campaign::default()
-        }
+    fn run(verdict: Verdict) -> Run {
+        Run { verdict, simulated_us: 1, wall_us: 1, ..Run::default() }
+    }
+
+    fn campaign(verdicts: &[(Verdict, usize)]) -> Campaign {
+        let runs = verdicts.iter().flat_map(|(verdict, count)| vec![run(*verdict); *count]);
+        let scenario = Scenario { name: String::new(), about: String::new(), runs: runs.collect() };
+        Campaign { verdict: Pass, scenarios: vec![scenario], ..Campaign::default() }
     }
 
     fn verdict_of(verdicts: &[(Verdict, usize)]) -> Verdict {
-        verdict(&campaign(verdicts, Vec::new()))
+        verdict(&campaign(verdicts))
     }
 
     #[test]
     fn a_campaign_without_runs_is_inconclusive() {
-        assert_eq!(verdict_of(&[]), Verdict::Inconclusive);
+        assert_eq!(verdict_of(&[]), Inconclusive);
     }
 
     #[test]
     fn one_inconclusive_run_in_a_hundred_is_tolerated_and_no_more() {
-        use Verdict::{Inconclusive, Pass};
         assert_eq!(verdict_of(&[(Pass, 99), (Inconclusive, 1)]), Pass);
         assert_eq!(verdict_of(&[(Pass, 98), (Inconclusive, 2)]), Inconclusive);
         assert_eq!(verdict_of(&[(Inconclusive, 1)]), Inconclusive);
@@ -281,30 +274,26 @@ mod tests {
 
     #[test]
     fn a_script_without_a_conclusive_run_is_not_tolerated() {
-        let mut all = campaign(&[(Verdict::Pass, 200)], Vec::new());
-        all.scenarios.extend(campaign(&[(Verdict::Inconclusive, 1)], Vec::new()).scenarios);
-        assert_eq!(verdict(&all), Verdict::Inconclusive);
+        let mut all = campaign(&[(Pass, 200)]);
+        all.scenarios.extend(campaign(&[(Inconclusive, 1)]).scenarios);
+        assert_eq!(verdict(&all), Inconclusive);
     }
 
     #[test]
     fn only_an_inconclusive_seed_is_replaced() {
-        use Verdict::{Inconclusive, Pass, Violation};
         for (verdicts, last) in [
             ([Inconclusive, Violation, Pass], 1),
             ([Inconclusive; 3], 2),
             ([Violation, Pass, Pass], 0),
         ] {
-            let run = |seed: u64| Run {
-                seed,
-                ..campaign(&[(verdicts[seed as usize], 1)], Vec::new()).scenarios[0].runs[0].clone()
-            };
+            let run = |seed: u64| Run { seed, ..run(verdicts[seed as usize]) };
             assert_eq!(until_conclusive(0, 3, &run).seed, last);
         }
     }
 
     #[test]
     fn a_swarm_must_inject_faults_and_do_maintenance() {
-        let idle = campaign(&[(Verdict::Pass, 400)], Vec::new());
+        let idle = campaign(&[(Pass, 400)]);
         let floors = minimum_counts::of(&[&Planner::Swarm], &idle);
         for counter in [Counter::Faults, Counter::Upkeep] {
             assert!(
@@ -315,8 +304,7 @@ mod tests {
 
     #[test]
     fn a_single_swarm_run_needs_only_one_acknowledged_write() {
-        let floors =
-            minimum_counts::of(&[&Planner::Swarm], &campaign(&[(Verdict::Pass, 1)], Vec::new()));
+        let floors = minimum_counts::of(&[&Planner::Swarm], &campaign(&[(Pass, 1)]));
         let needed = floors
             .iter()
             .filter(|minimum| minimum.needed > 0)
@@ -326,15 +314,15 @@ mod tests {
 
     #[test]
     fn a_violation_outweighs_everything_and_a_failed_run_is_no_pass() {
-        use Verdict::{HarnessError, Pass, Violation};
         assert_eq!(verdict_of(&[(Pass, 999), (HarnessError, 1)]), HarnessError);
         assert_eq!(verdict_of(&[(HarnessError, 5), (Violation, 1)]), Violation);
     }
 
     #[test]
     fn a_missed_minimum_count_is_inconclusive() {
-        let minimum = |reached| vec![MinimumCount { name: String::new(), reached, needed: 2 }];
-        assert_eq!(verdict(&campaign(&[(Verdict::Pass, 9)], minimum(2))), Verdict::Pass);
-        assert_eq!(verdict(&campaign(&[(Verdict::Pass, 9)], minimum(1))), Verdict::Inconclusive);
+        for (reached, expected) in [(2, Pass), (1, Inconclusive)] {
+            let floors = vec![MinimumCount { name: String::new(), reached, needed: 2 }];
+            assert_eq!(verdict(&Campaign { floors, ..campaign(&[(Pass, 9)]) }), expected);
+        }
     }
 }

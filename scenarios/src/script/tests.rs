@@ -154,13 +154,11 @@ fn clients_are_an_end_of_links() {
         ),
     ];
     assert_eq!(actions(text), expected);
-    let plan = plan(text);
-    assert_eq!(parse("test", &plan.to_string()), Ok(plan));
-    assert_eq!(
-        refusal("at 1s clog clients - clients for 1s"),
-        "line 2: clients have no links to clients"
-    );
-    assert_eq!(refusal("at 1s kill clients"), "line 2: `clients` is not a member");
+    assert_eq!(parse("test", &plan(text).to_string()), Ok(plan(text)));
+    assert_refused(&[
+        ("at 1s clog clients - clients for 1s", "line 2: clients have no links to clients"),
+        ("at 1s kill clients", "line 2: `clients` is not a member"),
+    ]);
 }
 
 #[test]
@@ -170,22 +168,18 @@ fn misdirect_write_takes_an_optional_file_prefix() {
         Action::Machine(who, MachineFault::MisdirectWrite { files: files.into() })
     };
     assert_eq!(actions(text), vec![hit(Who::Leader, ""), hit(Who::Member(2), "wal")]);
-    let plan = plan(text);
-    assert_eq!(parse("test", &plan.to_string()), Ok(plan));
-    let cases = [
-        ("misdirect-write", "line 2: expected a member at the end of the line"),
-        ("misdirect-write 4", "line 2: there is no member 4 of 3"),
-        ("misdirect-write clients", "line 2: `clients` is not a member"),
-        ("misdirect-write 1 wal", "line 2: unexpected `wal`"),
+    assert_eq!(parse("test", &plan(text).to_string()), Ok(plan(text)));
+    assert_refused(&[
+        ("at 1s misdirect-write", "line 2: expected a member at the end of the line"),
+        ("at 1s misdirect-write 4", "line 2: there is no member 4 of 3"),
+        ("at 1s misdirect-write clients", "line 2: `clients` is not a member"),
+        ("at 1s misdirect-write 1 wal", "line 2: unexpected `wal`"),
         (
-            "misdirect-write 1 files",
+            "at 1s misdirect-write 1 files",
             "line 2: expected the start of a file name at the end of the line",
         ),
-        ("misdirect-write 1 files wal for 1s", "line 2: unexpected `for`"),
-    ];
-    for (step, expected) in cases {
-        assert_eq!(refusal(&format!("at 1s {step}")), expected);
-    }
+        ("at 1s misdirect-write 1 files wal for 1s", "line 2: unexpected `for`"),
+    ]);
 }
 
 #[test]
@@ -318,7 +312,6 @@ fn members_that_are_added_have_the_next_numbers() {
     assert_eq!(parse("x", &plan.to_string()), Ok(plan));
     let early = parse("x", "# x\nmembers 3\nat 1s promote 4\nat 2s add-learner\n").unwrap_err();
     assert_eq!(early.to_string(), "line 3: there is no member 4 of 3");
-    assert!(parse("x", "# x\nmembers 3\nat 1s partition {1} {2}\n").is_err());
 }
 
 #[test]

@@ -12,15 +12,15 @@ fn plan(lines: &str) -> Plan {
 }
 
 fn original() -> Case {
-    let script = "# A test.\nmembers 5\nfsync 9ms\nclients 8\npace 5ms\nduration 20s\n\
+    let script = "members 5\nfsync 9ms\nclients 8\npace 5ms\nduration 20s\n\
                   at 1s remember any as old\nat 2s pause old for 1s\nat 3s..4s kill 5\n\
                   at 5s restart all\nat 6s burst 900\nat 9s swizzle every 1s\nat 15s heal";
-    Case { plan: parse("test", script).unwrap(), seed: 0, failure: FAILURE }
+    Case { plan: plan(script), seed: 0, failure: FAILURE }
 }
 
-fn shrunk(jobs: usize, fails: impl Fn(&Plan, u64) -> bool + Sync) -> Case {
+fn shrunk(case: Case, jobs: usize, fails: impl Fn(&Plan, u64) -> bool + Sync) -> Case {
     let reproduce = |plan: &Plan, seed: u64| fails(plan, seed).then_some(FAILURE);
-    Search { jobs, reproduce: &reproduce, is_over: &|| false, found: &|_| () }.shrink(original())
+    Search { jobs, reproduce: &reproduce, is_over: &|| false, found: &|_| () }.shrink(case)
 }
 
 fn has(plan: &Plan, name: &str) -> bool {
@@ -37,11 +37,11 @@ fn only_the_necessary_parts_remain() {
         let is_large = plan.workload.watchers > 0 && plan.cluster.members > 1;
         is_large && has(plan, "kill") && has(plan, "burst")
     };
-    let Case { plan, .. } = shrunk(1, fails);
+    let Case { plan, .. } = shrunk(original(), 1, fails);
     assert_eq!(steps(&plan), ["at 100ms kill 2", "at 200ms burst 1"]);
     assert_eq!((plan.workload.clients, plan.workload.watchers), (0, 1));
     assert_eq!((plan.duration.as_millis(), &plan.cluster), (300, &Default::default()));
-    assert_eq!(shrunk(4, fails).plan, plan);
+    assert_eq!(shrunk(original(), 4, fails).plan, plan);
 }
 
 #[test]
@@ -80,20 +80,20 @@ fn slow_machines_keep_their_timeout_and_their_number() {
 
 #[test]
 fn a_name_stays_while_a_step_uses_it() {
-    let Case { plan, .. } = shrunk(1, |plan, _| has(plan, "pause"));
+    let Case { plan, .. } = shrunk(original(), 1, |plan, _| has(plan, "pause"));
     assert_eq!(steps(&plan), ["at 100ms remember any as old", "at 200ms pause old for 1s"]);
 }
 
 #[test]
 fn a_failure_that_vanishes_under_its_seed_is_found_under_another() {
-    let case = shrunk(2, |_, seed| seed == 9);
+    let case = shrunk(original(), 2, |_, seed| seed == 9);
     assert_eq!((case.plan.steps.len(), case.seed), (0, 9));
 }
 
 #[test]
 fn only_one_run_has_the_full_load_and_none_is_repeated() {
     let runs = Mutex::new(Vec::new());
-    shrunk(1, |plan, seed| {
+    shrunk(original(), 1, |plan, seed| {
         runs.lock().unwrap().push((plan.clone(), seed));
         has(plan, "kill")
     });
@@ -133,7 +133,7 @@ fn a_fault_is_necessary_only_after_a_run_without_it() {
 fn a_run_with_many_faults_gives_way_to_the_first_one_with_few() {
     let plan = |faults: usize, ending: &str| {
         let steps = "at 1s pause any for 1s\n".repeat(faults);
-        parse("test", &format!("# A test.\nduration 9s\n{ending}\n{steps}")).unwrap()
+        plan(&format!("duration 9s\n{ending}\n{steps}"))
     };
     let reproduce = |_: &Plan, seed: u64| (seed != 3).then_some(FAILURE);
     let search = Search { jobs: 2, reproduce: &reproduce, is_over: &|| false, found: &|_| () };
@@ -150,16 +150,15 @@ fn a_run_with_many_faults_gives_way_to_the_first_one_with_few() {
 fn a_step_sends_fewer_requests() {
     let script = "duration 9s\nat 1s send 100 writes through 1";
     let case = Case { plan: plan(script), ..original() };
-    let reproduce = |plan: &Plan, _: u64| has(plan, "send").then_some(FAILURE);
-    let search = Search { jobs: 1, reproduce: &reproduce, is_over: &|| false, found: &|_| () };
-    assert_eq!(steps(&search.shrink(case).plan), ["at 100ms send 1 writes through 1"]);
+    let Case { plan, .. } = shrunk(case, 1, |plan, _| has(plan, "send"));
+    assert_eq!(steps(&plan), ["at 100ms send 1 writes through 1"]);
 }
 
 #[test]
 fn a_large_case_keeps_only_its_necessary_requests() {
     let needed = BTreeSet::from([(1, 2), (2, 9)]);
     let chosen = |operations| {
-        let plan = parse("test", "# A test.\nclients 2\npace 100ms\nduration 1s").unwrap();
+        let plan = plan("clients 2\npace 100ms\nduration 1s");
         let failure = Failure { operations, ..FAILURE };
         let reproduce = |candidate: &Plan, _: u64| {
             let only = &candidate.cluster.only_requests;
@@ -178,19 +177,16 @@ fn only_the_necessary_settings_and_actors_remain() {
     let settings = "snapshot-count 7\nself-repair yes\ntls yes\nfsync 9ms\nround-trip 20ms\n\
                     actors monitor callers export settings undo";
     let least = plan("members 1\nfsync 9ms\nactors monitor export undo").cluster;
-    let reproduce = |plan: &Plan, _: u64| {
+    let fails = |plan: &Plan, _: u64| {
         let has_actors = least.actors().all(|actor| plan.cluster.has(actor));
-        (has_actors && plan.to_string().contains("fsync 9ms")).then_some(FAILURE)
+        has_actors && plan.to_string().contains("fsync 9ms")
     };
-    let search = Search { jobs: 1, reproduce: &reproduce, is_over: &|| false, found: &|_| () };
-    assert_eq!(search.shrink(Case { plan: plan(settings), ..original() }).plan.cluster, least);
+    assert_eq!(shrunk(Case { plan: plan(settings), ..original() }, 1, fails).plan.cluster, least);
 }
 
 #[test]
 fn the_callers_send_only_the_chosen_groups_of_calls() {
-    let script =
-        "# A test.\nmembers 1\nclients 0\nwatchers 0\nduration 2s\nquick-end yes\nactors callers";
-    let plan = parse("test", script).unwrap();
+    let plan = plan("members 1\nclients 0\nwatchers 0\nduration 2s\nquick-end yes\nactors callers");
     let run = |only: &[_]| {
         let mut plan = plan.clone();
         plan.cluster.only_requests.extend(only);
@@ -204,10 +200,9 @@ fn the_callers_send_only_the_chosen_groups_of_calls() {
 
 #[test]
 fn a_run_sends_only_the_chosen_requests() {
-    let script =
-        "# A test.\nmembers 1\nclients 2\nwatchers 0\npace 10ms\nduration 1s\nquick-end yes";
+    let script = "members 1\nclients 2\nwatchers 0\npace 10ms\nduration 1s\nquick-end yes";
     let operations = |setting: &str| {
-        let plan = parse("test", &format!("{script}\n{setting}")).unwrap();
+        let plan = plan(&format!("{script}\n{setting}"));
         assert_eq!(parse("test", &plan.to_string()).unwrap(), plan);
         campaign::probe(&plan, 0).1.operations
     };

@@ -106,14 +106,11 @@ mod tests {
     use reports::Finding;
 
     use super::*;
-    use crate::run::{Options, judge, simulate};
-    use crate::script::parse;
+    use crate::campaign::diagnostics::tests::run;
 
     #[test]
     fn the_named_member_is_shown_before_and_after_the_finding() {
-        let plan = parse("test", "# A test.\nclients 1\nduration 2s\nat 1s kill 2").unwrap();
-        let ran = simulate(&plan, 7, &Options::default());
-        let mut judged = judge(&plan, &ran);
+        let (_, ran, mut judged) = run("clients 1\nduration 2s\nat 1s kill 2");
         judged.findings =
             vec![Finding::new("test", "a member failed: member 2, not member 3".to_owned())];
         let [state, log] = of(&ran, &judged, When::at(micros(ran.faults[0].from)));

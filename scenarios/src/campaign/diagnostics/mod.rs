@@ -69,12 +69,16 @@ mod tests {
     use crate::run::{Options, judge, simulate};
     use crate::script::parse;
 
+    pub(super) fn run(lines: &str) -> (Plan, Ran, Judged) {
+        let plan = parse("diagnostics", &format!("# A test.\n{lines}")).expect("it is a script");
+        let ran = simulate(&plan, 7, &Options::default());
+        let judged = judge(&plan, &ran);
+        (plan, ran, judged)
+    }
+
     #[test]
     fn the_report_shows_evidence_members_and_faults() {
-        let script = "# A test.\nmembers 3\nduration 3s\nat 1s kill leader\nat 2s restart all\n";
-        let plan = parse("diagnostics", script).expect("it is a script");
-        let ran = simulate(&plan, 7, &Options::default());
-        let mut judged = judge(&plan, &ran);
+        let (plan, ran, mut judged) = run("duration 3s\nat 1s kill leader\nat 2s restart all");
         let operations = ran.history.operations();
         let witness = operations.list.iter().find(|operation| {
             let is_put = matches!(operation.request, Request::Put(_));
@@ -133,15 +137,13 @@ mod tests {
 
     #[test]
     fn the_table_shows_which_leader_proposed_the_end_of_a_lease() {
-        let script = "# A test.\nclients 1\nholders 4\nduration 8s\n";
-        let plan = parse("diagnostics", script).expect("it is a script");
-        let ran = simulate(&plan, 7, &Options::default());
+        let (plan, ran, judged) = run("clients 1\nholders 4\nduration 8s");
         let expiry = ran.history.events.iter().find_map(|event| match event {
             Event::Lease(line) if line.change == LeaseChange::Expired => Some(line),
             _ => None,
         });
         let expiry = expiry.expect("a lease expired");
-        let judged = Judged { times: vec![expiry.time], ..judge(&plan, &ran) };
+        let judged = Judged { times: vec![expiry.time], ..judged };
         let plot = tell(&plan, &ran, &judged, &fault_assumptions::ledger(&plan, &ran)).plot;
         let proposal = format!("proposes entry {}", expiry.index);
         let mut rows = plot.rows.iter();
@@ -154,11 +156,9 @@ mod tests {
     /// not the end of the run.
     #[test]
     fn the_report_focuses_on_the_time_of_a_missed_deadline() {
-        let script = "# A test.\nmembers 3\nduration 12s\nat 2s kill all\n\
-                      at 2500ms check serves within 1s\nat 6s restart all\n";
-        let plan = parse("diagnostics", script).expect("it is a script");
-        let ran = simulate(&plan, 7, &Options::default());
-        let judged = judge(&plan, &ran);
+        let (plan, ran, judged) = run(
+            "duration 12s\nat 2s kill all\nat 2500ms check serves within 1s\nat 6s restart all",
+        );
         let [finding] = &judged.findings[..] else { panic!("{:?}", judged.findings) };
         let when = finding.when.expect("the run knows when it asked");
         let took = when.noticed_us - when.began_us;
@@ -186,12 +186,8 @@ mod tests {
         let times: Vec<u64> = rows.iter().map(|row| row.at_us).collect();
         assert_eq!(times, [when.began_us, when.noticed_us]);
         assert!(rows[1].cells[found].starts_with("availability: none of the members"), "{rows:?}");
-        let killed = diagnostics
-            .plot
-            .rows
-            .iter()
-            .any(|row| row.cells.iter().any(|it| it.contains("killed")));
-        assert!(killed, "{:?}", diagnostics.plot.rows);
+        let mut cells = diagnostics.plot.rows.iter().flat_map(|row| &row.cells);
+        assert!(cells.any(|it| it.contains("killed")), "{:?}", diagnostics.plot.rows);
         assert_eq!(diagnostics.timeline.lanes[0].name, "found");
     }
 }
