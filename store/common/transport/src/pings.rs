@@ -130,12 +130,8 @@ mod tests {
     }
 
     #[test]
-    fn g96_pings_at_the_minimum_interval_are_accepted() {
+    fn g96_the_third_ping_below_the_minimum_interval_is_too_many() {
         assert_eq!(taken(&mut with_stream(), 5_000), 100);
-    }
-
-    #[test]
-    fn g96_the_third_early_ping_is_too_many() {
         assert_eq!(taken(&mut with_stream(), 4_999), 3);
     }
 

@@ -1,19 +1,15 @@
 //! As with etcd, a client may cancel many requests at once and send many small messages. A flood of resets, settings or
 //! pings ends its connection.
 
-use std::time::Duration;
-
 use detcd_api::etcdserverpb::{
     LeaseKeepAliveRequest, RangeRequest, WatchCreateRequest, WatchRequest,
 };
-use detcd_runtime::{Connection, Network};
-use openraft_rt::AsyncRuntime;
-use sim::{ClusterConfig, SimRuntime, run_client};
+use detcd_runtime::Connection;
+use sim::Host;
 use tokio::io::AsyncWriteExt;
 
-use crate::http2::{PREFACE, frame, headers, headers_to, message, read_until};
-
-type R = SimRuntime;
+use crate::http2::{PREFACE, frame, headers, headers_to, message, open, read_until};
+use crate::world::with_member;
 
 const DATA: u8 = 0;
 const RST_STREAM: u8 = 3;
@@ -24,32 +20,19 @@ const WINDOW_UPDATE: u8 = 8;
 const END_STREAM: u8 = 1;
 
 /// Connects to the member, advertises large receive windows, and opens a watch on stream 1.
-async fn connect(network: &dyn Network, port: u16) -> Connection {
-    let mut connection = network.connect(&format!("10.0.0.1:{port}")).await.expect("it listens");
+async fn connect(host: &Host, port: u16) -> Connection {
     // The setting 4 is INITIAL_WINDOW_SIZE.
     let settings = frame(SETTINGS, 0, 0, &[0, 4, 0x7f, 0xff, 0xff, 0xff]);
     let window = frame(WINDOW_UPDATE, 0, 0, &(1_u32 << 30).to_be_bytes());
     let create = WatchRequest::from(WatchCreateRequest::key("k"));
     let watch = [headers(1), frame(DATA, 0, 1, &message(&create))].concat();
     let opening = [&PREFACE[..], &settings, &window, &watch].concat();
-    connection.write_all(&opening).await.expect("it is open");
+    let mut connection = open(host, port, &opening).await;
     // Acknowledges the member's settings. Until then, the member accepts only 64 KiB per stream.
     let are_settings = |kind, flags, _, _: &_| kind == SETTINGS && flags == 0;
     assert!(read_until(&mut connection, are_settings).await, "the member sends its settings");
     connection.write_all(&frame(SETTINGS, 1, 0, &[])).await.expect("it is open");
     connection
-}
-
-/// Runs `client` with a connection to `port` of a running member.
-fn with_member<F, T>(port: u16, client: impl FnOnce(Connection) -> F + Send + 'static) -> T
-where
-    F: Future<Output = T> + Send + 'static,
-    T: Send + 'static,
-{
-    run_client(1, ClusterConfig::with_members(1), async move |_, host| {
-        R::sleep(Duration::from_secs(5)).await;
-        client(connect(&host.host().network(), port).await).await
-    })
 }
 
 /// The frames of a complete call of `Range`.
@@ -69,8 +52,9 @@ fn cancelled(calls: u32) -> Vec<u8> {
 
 #[test]
 fn thousands_of_requests_may_be_cancelled_at_once() {
-    with_member(2379, async |mut connection| {
+    with_member(async |client| {
         const CALLS: u32 = 10_000;
+        let mut connection = connect(client.host(), 2379).await;
         connection.write_all(&cancelled(CALLS)).await.expect("it is open");
         let last = 3 + 2 * CALLS;
         connection.write_all(&range(last)).await.expect("it is open");
@@ -81,8 +65,9 @@ fn thousands_of_requests_may_be_cancelled_at_once() {
 
 #[test]
 fn any_number_of_leases_may_be_renewed_at_once() {
-    with_member(2379, async |mut connection| {
+    with_member(async |client| {
         const RENEWALS: usize = 40_000;
+        let mut connection = connect(client.host(), 2379).await;
         let renewal = message(&LeaseKeepAliveRequest { id: i64::MAX });
         let renewals = frame(DATA, 0, 3, &renewal).repeat(RENEWALS);
         let headers = headers_to(3, "/etcdserverpb.Lease/LeaseKeepAlive");
@@ -118,7 +103,8 @@ fn a_flood_ends_its_connection() {
         (2379, pings.clone(), "too_many_pings"),
         (2380, pings, "too_many_pings"),
     ] {
-        let told = with_member(port, async move |mut connection| {
+        let told = with_member(async move |client| {
+            let mut connection = connect(client.host(), port).await;
             // The write fails if the member closes the connection meanwhile.
             let _ = connection.write_all(&flood).await;
             let mut told = Vec::new();

@@ -8,23 +8,20 @@ use std::time::Duration;
 use detcd_api::codec::Codec;
 use detcd_api::etcdserverpb as rpc;
 use detcd_api::etcdserverpb::kv_client::KvClient;
-use detcd_api::etcdserverpb::watch_client::WatchClient;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::watch_server::{Watch, WatchServer};
-use detcd_runtime::tasks::Tasks;
-use detcd_transport::{self as transport, Handler, KeepAlive, Server, ServerOptions};
+use detcd_transport::{Channel, KeepAlive, ServerOptions};
 use futures_util::stream::{self, BoxStream, Stream, StreamExt};
 use openraft_rt::AsyncRuntime;
 use sim::network::{LinkOptions, NetworkOptions};
 use sim::trace::Digest;
-use sim::{Host, SimRuntime, Surroundings, Trace, World, run};
+use sim::{Host, Surroundings, Trace, World, run};
 use tokio::sync::oneshot;
 use tonic::server::{Grpc, UnaryService};
 use tonic::{Request, Response, Status, Streaming};
 
-type R = SimRuntime;
+use crate::world::{self, R, SECOND, api, channel};
 
-const SECOND: Duration = Duration::from_secs(1);
 /// How long the server runs before it shuts down its connections gracefully.
 const SERVED: Duration = Duration::from_secs(100);
 const KEEP_ALIVE: KeepAlive = KeepAlive { interval: SECOND, timeout: SECOND, while_idle: true };
@@ -73,29 +70,14 @@ async fn serve(around: Surroundings) {
     let router = axum::Router::new()
         .route("/etcdserverpb.KV/Put", axum::routing::post(put))
         .route_service("/etcdserverpb.Watch/{*method}", WatchServer::new(Echo));
-    let network = around.network;
-    let (options, tasks) = (ServerOptions::default(), Tasks::<R>::default());
-    let server = Server::new(Handler::new(router), options);
-    server.listen::<R>(&network, "0.0.0.0:2379", &tasks).await.expect("the port is free");
-    R::sleep(SERVED).await;
-    tasks.stop().stop();
-    std::future::pending().await
+    world::serve(around, router, ServerOptions::default(), R::sleep(SERVED)).await;
 }
 
-async fn channel(host: &Host, keep_alive: KeepAlive) -> transport::Channel {
-    let network = host.network();
-    transport::connect::<R>(&network, "server:2379", keep_alive).await.expect("it listens")
+async fn connect(host: &Host) -> KvClient<Channel> {
+    api(&channel(host, KEEP_ALIVE).await).kv()
 }
 
-fn origin() -> http::Uri {
-    "http://server".parse().expect("a URI")
-}
-
-async fn connect(host: &Host) -> KvClient<transport::Channel> {
-    KvClient::with_origin(channel(host, KEEP_ALIVE).await, origin())
-}
-
-async fn put(client: &mut KvClient<transport::Channel>, value_bytes: usize) -> Result<i64, Status> {
+async fn put(client: &mut KvClient<Channel>, value_bytes: usize) -> Result<i64, Status> {
     let value = vec![1; value_bytes].into();
     let response = client.put(rpc::PutRequest { value, ..Default::default() }).await?;
     Ok(response.into_inner().header.expect("it was set").revision)
@@ -179,25 +161,22 @@ fn requests(
     creations: usize,
     asks_for_progress: bool,
 ) -> (impl Stream<Item = rpc::WatchRequest>, oneshot::Receiver<()>) {
-    let request = |request_union| rpc::WatchRequest { request_union: Some(request_union) };
-    let creation = request(RequestUnion::CreateRequest(rpc::WatchCreateRequest::default()));
-    let progress = request(RequestUnion::ProgressRequest(rpc::WatchProgressRequest {}));
-    let some = stream::iter(vec![creation; creations])
-        .chain(stream::iter(asks_for_progress.then_some(progress)));
+    let creation = rpc::WatchRequest::from(rpc::WatchCreateRequest::default());
+    let progress = RequestUnion::ProgressRequest(rpc::WatchProgressRequest {});
+    let progress = asks_for_progress.then_some(rpc::WatchRequest { request_union: Some(progress) });
+    let some = stream::iter(vec![creation; creations]).chain(stream::iter(progress));
     let (sender, receiver) = oneshot::channel();
-    (
-        some.chain(stream::pending()).map(move |request| {
-            let _held = &sender;
-            request
-        }),
-        receiver,
-    )
+    let requests = some.chain(stream::pending()).map(move |request| {
+        let _held = &sender;
+        request
+    });
+    (requests, receiver)
 }
 
 /// Opens a watch with three create requests and reads at most `read_max` responses. Returns how many responses came,
 /// and whether the connection then drops the request stream within a second.
 async fn streamed(host: &Host, asks_for_progress: bool, read_max: usize) -> (usize, bool) {
-    let mut client = WatchClient::with_origin(channel(host, KEEP_ALIVE).await, origin());
+    let mut client = api(&channel(host, KEEP_ALIVE).await).watch();
     let (requests, dropped) = requests(3, asks_for_progress);
     let mut answers = client.watch(requests).await.expect("it is served").into_inner();
     let read = (&mut answers).take(read_max).map(|answer| answer.expect("nothing is wrong"));
@@ -224,7 +203,7 @@ fn keep_alive_pings_are_sent_only_during_requests() {
     with_server(1, |_world, server, host| async move {
         let options = KeepAlive { while_idle: false, ..KEEP_ALIVE };
         let channel = channel(&host, options).await;
-        let mut connection = KvClient::with_origin(channel.clone(), origin());
+        let mut connection = api(&channel).kv();
         put(&mut connection, 10).await.expect("nothing is wrong");
         server.power_loss();
         R::sleep(60 * SECOND).await;
@@ -240,8 +219,8 @@ fn keep_alive_pings_are_sent_only_during_requests() {
 fn a_draining_connection_counts_as_closed_but_keeps_its_open_streams() {
     with_server(1, |_world, _server, host| async move {
         let channel = channel(&host, KEEP_ALIVE).await;
-        let mut watcher = WatchClient::with_origin(channel.clone(), origin());
-        let mut connection = KvClient::with_origin(channel.clone(), origin());
+        let mut watcher = api(&channel).watch();
+        let mut connection = api(&channel).kv();
         let (requests, _dropped) = requests(1, false);
         let mut answers = watcher.watch(requests).await.expect("it is served").into_inner();
         answers.next().await.expect("it is answered").expect("nothing is wrong");

@@ -7,3 +7,4 @@ mod idle_connections;
 mod limits;
 mod malformed;
 mod pings;
+mod world;

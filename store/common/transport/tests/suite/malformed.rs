@@ -1,29 +1,16 @@
 //! Invalid gRPC or HTTP/2 ends its stream or connection and affects no other client.
 
-use std::time::Duration;
-
-use detcd_api::Client;
 use detcd_api::etcdserverpb::{PutRequest, RangeRequest, WatchCreateRequest, WatchRequest};
-use detcd_runtime::Network;
 use detcd_transport::Channel;
 use futures_util::{StreamExt, stream};
 use http_body_util::{BodyExt, Full};
 use openraft_rt::AsyncRuntime;
-use sim::{ClusterConfig, SimRuntime, run_client};
-use tokio::io::AsyncWriteExt;
 use tonic::Code;
 use tonic::body::Body;
 use tower_service::Service;
 
-use crate::http2::{PREFACE, SETTINGS, frame, has_ended, headers};
-
-type R = SimRuntime;
-
-const SECOND: Duration = Duration::from_secs(1);
-
-fn api(channel: &Channel) -> Client<Channel> {
-    Client::new(channel.clone(), http::Uri::from_static("http://member"))
-}
+use crate::http2::{after_preface, frame, has_ended, headers, open};
+use crate::world::{R, SECOND, api, with_member};
 
 /// Sends `body` as it is and returns the gRPC status of the response.
 async fn send(channel: &Channel, path: &str, body: Vec<u8>) -> Code {
@@ -46,16 +33,12 @@ async fn send(channel: &Channel, path: &str, body: Vec<u8>) -> Code {
 
 /// Frames `content` as a gRPC message with an arbitrary, possibly invalid, compression flag and length.
 fn message(compressed: u8, length: u32, content: &[u8]) -> Vec<u8> {
-    let mut body = vec![compressed];
-    body.extend(length.to_be_bytes());
-    body.extend(content);
-    body
+    [&[compressed][..], &length.to_be_bytes(), content].concat()
 }
 
 #[test]
 fn a_malformed_message_ends_its_stream_and_no_other() {
-    run_client(1, ClusterConfig::with_members(1), async |_, host| {
-        R::sleep(5 * SECOND).await;
+    with_member(async |host| {
         let channel = host.connect(1, SECOND).await.expect("it listens");
         let create = WatchRequest::from(WatchCreateRequest::key("k"));
         let requests = stream::iter([create]).chain(stream::pending());
@@ -120,22 +103,16 @@ fn nonsense() -> Vec<(&'static str, Vec<u8>)> {
 
 #[test]
 fn a_malformed_frame_ends_its_connection_and_no_other() {
-    run_client(1, ClusterConfig::with_members(1), async |_, host| {
-        R::sleep(5 * SECOND).await;
+    with_member(async |host| {
         let channel = host.connect(1, SECOND).await.expect("it listens");
         for (what, bytes) in nonsense() {
-            let network = host.host().network();
-            let mut connection = network.connect("10.0.0.1:2379").await.expect("it listens");
-            let opening = [&PREFACE[..], &SETTINGS, &bytes].concat();
-            connection.write_all(&opening).await.expect("it is open");
+            let mut connection = open(host.host(), 2379, &after_preface(&bytes)).await;
             assert!(has_ended(&mut connection).await, "{what} was accepted");
             api(&channel).kv().range(RangeRequest::key("k")).await.expect("others are served");
         }
         // Frames of unknown types are ignored, because later versions may add types.
-        let network = host.host().network();
-        let mut connection = network.connect("10.0.0.1:2379").await.expect("it listens");
-        let unknown = [&PREFACE[..], &SETTINGS, &frame(0xfa, 0xff, 9, b"new")].concat();
-        connection.write_all(&unknown).await.expect("it is open");
+        let unknown = after_preface(&frame(0xfa, 0xff, 9, b"new"));
+        let mut connection = open(host.host(), 2379, &unknown).await;
         assert!(!has_ended(&mut connection).await, "an unknown frame closed the connection");
     });
 }

@@ -3,16 +3,13 @@
 use std::time::Duration;
 
 use detcd_config::Config;
-use detcd_runtime::Network;
 use openraft_rt::AsyncRuntime;
-use sim::{ClusterConfig, Host, SimRuntime, run_client};
+use sim::{ClusterConfig, Host, run_client};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::http2::{PREFACE, SETTINGS, frame, headers};
+use crate::http2::{after_preface, frame, headers, open};
+use crate::world::{R, SECOND};
 
-type R = SimRuntime;
-
-const SECOND: Duration = Duration::from_secs(1);
 const PING: u8 = 6;
 
 /// Sends up to 20 pings and pauses for `distance` after each. If `has_stream` is set, it first opens an idle watch.
@@ -21,12 +18,8 @@ const PING: u8 = 6;
 /// - the number of pings sent before the member closed the connection, or `None` if it stayed open;
 /// - the last bytes that the member sent.
 async fn ping(host: &Host, distance: Duration, has_stream: bool) -> (Option<usize>, Vec<u8>) {
-    let mut connection = host.network().connect("10.0.0.1:2379").await.expect("it listens");
-    let mut opening = [&PREFACE[..], &SETTINGS].concat();
-    if has_stream {
-        opening.extend(headers(1));
-    }
-    connection.write_all(&opening).await.expect("it is open");
+    let watch = if has_stream { headers(1) } else { Vec::new() };
+    let mut connection = open(host, 2379, &after_preface(&watch)).await;
     let mut told = Vec::new();
     for number in 0..20 {
         let pause = R::sleep(distance);

@@ -1,19 +1,27 @@
 //! Builds and reads single HTTP/2 frames, so that tests can send traffic that no HTTP/2 library would produce.
 
-use std::time::Duration;
-
-use detcd_runtime::Connection;
+use detcd_runtime::{Connection, Network};
 use openraft_rt::AsyncRuntime;
-use sim::SimRuntime;
-use tokio::io::AsyncReadExt;
+use sim::Host;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-type R = SimRuntime;
+use crate::world::{R, SECOND};
 
-const SECOND: Duration = Duration::from_secs(1);
 /// The first bytes that a client sends on a connection.
 pub(crate) const PREFACE: &[u8; 24] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// An empty SETTINGS frame.
-pub(crate) const SETTINGS: [u8; 9] = [0, 0, 0, 4, 0, 0, 0, 0, 0];
+
+/// Connects to `port` of the server or member, and sends `bytes`.
+pub(crate) async fn open(host: &Host, port: u16, bytes: &[u8]) -> Connection {
+    let address = format!("10.0.0.1:{port}");
+    let mut connection = host.network().connect(&address).await.expect("it listens");
+    connection.write_all(bytes).await.expect("it is open");
+    connection
+}
+
+/// The preface, an empty SETTINGS frame, and `frames`.
+pub(crate) fn after_preface(frames: &[u8]) -> Vec<u8> {
+    [&PREFACE[..], &frame(4, 0, 0, &[]), frames].concat()
+}
 
 /// The HEADERS frame of a call to /etcdserverpb.Watch/Watch.
 pub(crate) fn headers(stream: u32) -> Vec<u8> {
