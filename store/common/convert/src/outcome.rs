@@ -195,9 +195,7 @@ mod tests {
         .chain(AuthRejection::ALL.map(|rejection| Err(rejection.into())))
         {
             let answer = Answer { revision: 9, outcome };
-            let relayed = relayed(&answer);
-            assert_eq!(relayed.revision, 9);
-            assert_eq!(relayed.outcome, answer.outcome);
+            assert_eq!(relayed(&answer), answer);
         }
     }
 

@@ -199,7 +199,6 @@ impl Voting {
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
     use prost::Message;
 
     use super::*;
@@ -215,24 +214,20 @@ mod tests {
     impl File {
         fn begin(crc: u32) -> Self {
             let owner = walpb::Metadata { node_id: 1, cluster_id: 2 };
-            Self { bytes: Vec::new(), crc }
-                .with(record::CRC, Bytes::new())
-                .with(record::METADATA, owner.encode_to_vec().into())
+            Self { bytes: Vec::new(), crc }.with(record::CRC, ()).with(record::METADATA, owner)
         }
 
-        fn with(mut self, kind: i64, data: Bytes) -> Self {
-            self.crc = record::encode(kind, data, self.crc, &mut self.bytes);
+        fn with(mut self, kind: i64, data: impl Message) -> Self {
+            self.crc = record::encode(kind, data.encode_to_vec().into(), self.crc, &mut self.bytes);
             self
         }
 
         fn entry(self, term: u64, index: u64, data: &'static str) -> Self {
-            let entry = Entry { term, index, data: data.into(), ..Entry::default() };
-            self.with(record::ENTRY, entry.encode_to_vec().into())
+            self.with(record::ENTRY, Entry { term, index, data: data.into(), ..Entry::default() })
         }
 
         fn state(self, term: u64, commit: u64) -> Self {
-            let state = HardState { term, vote: 1, commit };
-            self.with(record::STATE, state.encode_to_vec().into())
+            self.with(record::STATE, HardState { term, vote: 1, commit })
         }
     }
 
@@ -301,8 +296,8 @@ mod tests {
     #[test]
     fn a_growing_log_ends_at_a_snapshot_from_the_leader() {
         let read = |term| {
-            let snapshot = walpb::Snapshot { index: 1, term, conf_state: None }.encode_to_vec();
-            let file = File::begin(0).entry(1, 1, "a").with(record::SNAPSHOT, snapshot.into());
+            let snapshot = walpb::Snapshot { index: 1, term, conf_state: None };
+            let file = File::begin(0).entry(1, 1, "a").with(record::SNAPSHOT, snapshot);
             GrowingLog::new(0).read(&file.state(2, 1).bytes)
         };
         assert_eq!((read(1), read(2)), (Ok(()), Err(LogError::Missing { index: 1 })));
@@ -325,7 +320,7 @@ mod tests {
             let change = ConfChange { r#type: kind.into(), node_id, ..ConfChange::default() };
             let data = change.encode_to_vec().into();
             let kind = EntryType::EntryConfChange.into();
-            Bytes::from(Entry { r#type: kind, term: 1, index, data }.encode_to_vec())
+            Entry { r#type: kind, term: 1, index, data }
         };
         let snapshot = walpb::Snapshot {
             index: 2,
@@ -336,7 +331,7 @@ mod tests {
             .with(record::ENTRY, change(1, ConfChangeType::ConfChangeAddNode, 1))
             .with(record::ENTRY, change(2, ConfChangeType::ConfChangeAddNode, 5))
             .with(record::ENTRY, change(3, ConfChangeType::ConfChangeAddLearnerNode, 6))
-            .with(record::SNAPSHOT, snapshot.encode_to_vec().into())
+            .with(record::SNAPSHOT, snapshot)
             .with(record::ENTRY, change(4, ConfChangeType::ConfChangeRemoveNode, 5))
             .with(record::ENTRY, change(5, ConfChangeType::ConfChangeAddNode, 6));
         let members = |applied| {
@@ -352,12 +347,12 @@ mod tests {
 
     #[test]
     fn a_received_snapshot_without_members_hides_them() {
-        let snapshot = |term| walpb::Snapshot { index: 2, term, conf_state: None }.encode_to_vec();
+        let snapshot = |term| walpb::Snapshot { index: 2, term, conf_state: None };
         let members =
             |file: File| read(3, &[(FIRST, &file.entry(2, 3, "c").bytes)]).unwrap().members;
         let two_entries = || File::begin(0).entry(1, 1, "a").entry(1, 2, "b");
-        assert!(members(two_entries().with(record::SNAPSHOT, snapshot(1).into())).is_some());
-        assert_eq!(members(two_entries().with(record::SNAPSHOT, snapshot(2).into())), None);
-        assert_eq!(members(File::begin(0).with(record::SNAPSHOT, snapshot(2).into())), None);
+        assert!(members(two_entries().with(record::SNAPSHOT, snapshot(1))).is_some());
+        assert_eq!(members(two_entries().with(record::SNAPSHOT, snapshot(2))), None);
+        assert_eq!(members(File::begin(0).with(record::SNAPSHOT, snapshot(2))), None);
     }
 }

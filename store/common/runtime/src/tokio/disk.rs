@@ -328,20 +328,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dropping_the_disk_unlocks_the_directory_although_a_copy_of_the_descriptor_is_open() {
-        let path = std::env::temp_dir().join(format!("detcd-unlock-{}", std::process::id()));
-        let disk = DirectoryDisk::open(&path).unwrap();
+    fn the_lock_ends_with_the_disk_and_its_files_although_a_copy_of_the_descriptor_is_open() {
+        let folder = tempfile::tempdir().unwrap();
+        let open = || DirectoryDisk::open(folder.path());
+        let disk = open().unwrap();
         let _inherited = locked(&disk.lock.0).try_clone().unwrap();
-        assert_eq!(DirectoryDisk::open(&path).unwrap_err().kind(), io::ErrorKind::WouldBlock);
+        assert_eq!(open().unwrap_err().kind(), io::ErrorKind::WouldBlock);
+        let file = disk.open("database", true).unwrap();
         drop(disk);
-        DirectoryDisk::open(&path).unwrap();
-        fs::remove_dir_all(path).unwrap();
+        assert_eq!(open().unwrap_err().kind(), io::ErrorKind::WouldBlock, "a file is still open");
+        drop(file);
+        open().unwrap();
     }
 
     #[test]
     fn a_directory_that_takes_over_the_path_gets_no_files() {
-        let base = std::env::temp_dir().join(format!("detcd-handle-{}", std::process::id()));
-        let (path, moved) = (base.join("member"), base.join("moved"));
+        let base = tempfile::tempdir().unwrap();
+        let (path, moved) = (base.path().join("member"), base.path().join("moved"));
         let disk = DirectoryDisk::open(&path).unwrap().with_etcd_marks();
         fs::rename(&path, &moved).unwrap();
         fs::create_dir(&path).unwrap();
@@ -354,16 +357,5 @@ mod tests {
         assert_eq!(disk.list().unwrap(), ["renamed"]);
         assert!(moved.join("renamed").exists() && moved.join("snap/db").exists());
         assert_eq!(fs::read_dir(&path).unwrap().count(), 0);
-        fs::remove_dir_all(base).unwrap();
-    }
-
-    #[test]
-    fn an_open_file_keeps_the_directory_locked() {
-        let path = std::env::temp_dir().join(format!("detcd-open-file-{}", std::process::id()));
-        let file = DirectoryDisk::open(&path).unwrap().open("database", true).unwrap();
-        assert_eq!(DirectoryDisk::open(&path).unwrap_err().kind(), io::ErrorKind::WouldBlock);
-        drop(file);
-        DirectoryDisk::open(&path).unwrap();
-        fs::remove_dir_all(path).unwrap();
     }
 }

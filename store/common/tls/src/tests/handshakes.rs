@@ -50,9 +50,7 @@ async fn only_certificates_of_the_ca_are_accepted_and_name_the_user() {
     assert!(error.contains("server: invalid peer certificate"), "{error}");
     let error = world.refusal(&world.ca.issue_with("alice", &[], expired)).await;
     assert!(error.contains("expired"), "{error}");
-    let for_servers = |params: &mut CertificateParams| {
-        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-    };
+    let for_servers = only_for(ExtendedKeyUsagePurpose::ServerAuth);
     world.refusal(&world.ca.issue_with("alice", &[], for_servers)).await;
 
     let without = TlsOptions { trusted_ca_file: "ca.crt".to_owned(), ..TlsOptions::default() };
@@ -76,9 +74,8 @@ async fn revoked_certificates_are_refused_as_soon_as_the_list_says_so() {
     let mut world = World::new();
     world.server.crl_file = "crl.der".to_owned();
     world.files.write("crl.der", world.ca.revoke(7));
-    let (seven, eight) = (numbered(7), numbered(8));
-    let seven = world.ca.issue_with("seven", &[], seven);
-    let eight = world.ca.issue_with("eight", &[], eight);
+    let seven = world.ca.issue_with("seven", &[], numbered(7));
+    let eight = world.ca.issue_with("eight", &[], numbered(8));
     let error = world.refusal(&seven).await;
     assert!(error.contains("Revoked") || error.contains("revoked"), "{error}");
     assert_eq!(world.connect(&eight).await, Ok(Some("eight".to_owned())));

@@ -3,10 +3,11 @@
 //! `jepsen-like/clients/go/certificates` generates the matrix and records the verdicts.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::aws_lc_rs::default_provider;
-use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
+use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer, UnixTime};
 use rustls::server::NoClientAuth;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -123,8 +124,7 @@ fn a_damaged_certificate_is_refused_without_a_panic() {
     let Matrix { cases, .. } = matrix();
     let case = cases.iter().find(|case| case.name == "signed with PSS and SHA-256").unwrap();
     let (verifier, intact) = (case.verifier(), decoded(&case.chain[0]));
-    let now =
-        rustls::pki_types::UnixTime::since_unix_epoch(std::time::Duration::from_secs(1 << 31));
+    let now = UnixTime::since_unix_epoch(Duration::from_secs(1 << 31));
     let is_accepted = |der: &[u8]| verifier.verify_client_cert(&der.into(), &[], now).is_ok();
     assert!(is_accepted(&intact));
     for position in 0..intact.len() {
@@ -141,8 +141,7 @@ fn a_damaged_certificate_is_refused_without_a_panic() {
 fn a_leaf_is_trusted_by_itself_only_if_all_of_its_bytes_are_the_same() {
     let Matrix { cases, .. } = matrix();
     let case = cases.iter().find(|case| case.name == "trusted self-signed leaf").unwrap();
-    let now =
-        rustls::pki_types::UnixTime::since_unix_epoch(std::time::Duration::from_secs(1 << 31));
+    let now = UnixTime::since_unix_epoch(Duration::from_secs(1 << 31));
     let is_accepted =
         |der: &[u8]| case.verifier().verify_client_cert(&der.into(), &[], now).is_ok();
     let intact = decoded(&case.chain[0]);

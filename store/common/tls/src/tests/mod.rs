@@ -16,6 +16,7 @@ use detcd_config::{Config, TlsOptions, Url};
 use detcd_runtime::tokio::TokioRuntime;
 use detcd_runtime::{Connection, Disk, File, Listener, Network};
 use futures_util::future::{BoxFuture, ready};
+use rcgen::{CertificateParams, ExtendedKeyUsagePurpose};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::{Accepted, Acceptor, Credentials, Dialer};
@@ -85,6 +86,10 @@ fn options(name: &str) -> TlsOptions {
         trusted_ca_file: "ca.crt".to_owned(),
         ..TlsOptions::default()
     }
+}
+
+fn only_for(usage: ExtendedKeyUsagePurpose) -> impl FnOnce(&mut CertificateParams) {
+    |params| params.extended_key_usages = vec![usage]
 }
 
 fn credentials(files: &Arc<Files>, config: &Config, options: &TlsOptions) -> Credentials {

@@ -1,5 +1,5 @@
 use detcd_config::TlsVersion;
-use rcgen::{CertificateParams, ExtendedKeyUsagePurpose};
+use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 
 use super::pki::{Authority, Issued, expired};
 use super::*;
@@ -30,10 +30,6 @@ async fn outcome(
     rehearse::<TokioRuntime>(&config, &disk, has_peers).await.map_err(|error| error.to_string())
 }
 
-fn only_for(usage: ExtendedKeyUsagePurpose) -> impl FnOnce(&mut CertificateParams) {
-    |params| params.extended_key_usages = vec![usage]
-}
-
 #[tokio::test]
 async fn a_peer_certificate_that_nobody_accepts_is_an_error_only_with_peers() {
     let ca = Authority::new("ca");
@@ -41,14 +37,8 @@ async fn a_peer_certificate_that_nobody_accepts_is_an_error_only_with_peers() {
     let good = ca.issue("m", &hosts);
     for (peer, expected) in [
         (ca.issue_with("m", &hosts, expired), "expired on"),
-        (
-            ca.issue_with("m", &hosts, only_for(ExtendedKeyUsagePurpose::ServerAuth)),
-            "usage clientAuth",
-        ),
-        (
-            ca.issue_with("m", &hosts, only_for(ExtendedKeyUsagePurpose::ClientAuth)),
-            "usage serverAuth",
-        ),
+        (ca.issue_with("m", &hosts, only_for(ServerAuth)), "usage clientAuth"),
+        (ca.issue_with("m", &hosts, only_for(ClientAuth)), "usage serverAuth"),
     ] {
         let error = outcome(&ca, [&peer, &good], true, |_| {}).await.unwrap_err();
         assert!(error.starts_with("peer.crt: ") && error.contains(expected), "{error}");
@@ -76,8 +66,7 @@ async fn what_may_work_with_other_members_is_only_a_warning() {
 async fn the_client_port_needs_only_a_possible_handshake() {
     let ca = Authority::new("ca");
     let good = ca.issue("m", &["10.0.0.1"]);
-    let only_server = only_for(ExtendedKeyUsagePurpose::ServerAuth);
-    let public = Authority::new("public").issue_with("m", &["etcd.example"], only_server);
+    let public = Authority::new("public").issue_with("m", &["etcd.example"], only_for(ServerAuth));
     assert_eq!(outcome(&ca, [&good, &public], true, |_| {}).await, Ok(Vec::new()));
     let only_rsa = |config: &mut Config| {
         config.tls_max_version = TlsVersion::V1_2;

@@ -2,7 +2,6 @@
 
 use std::future::poll_fn;
 
-use bytes::Bytes;
 use detcd_api::etcdserverpb::watch_request::RequestUnion::{CancelRequest, CreateRequest};
 use detcd_api::etcdserverpb::{
     DeleteRangeRequest, RangeRequest, WatchCancelRequest, WatchCreateRequest, WatchRequest,
@@ -72,20 +71,12 @@ async fn a_result_beyond_the_budget_is_refused_but_can_be_streamed() {
 async fn the_results_of_a_write_and_its_events_may_exceed_the_budget() {
     let (_member, proxy, user) = proxied(BUDGET).await;
     let start_revision = fill(&user, 8).await + 1;
-    let (key, range_end) = (Bytes::from("k"), Bytes::from("l"));
-    let create = WatchCreateRequest::key(key.clone());
-    let create = WatchCreateRequest {
-        range_end: range_end.clone(),
-        start_revision,
-        prev_kv: true,
-        ..create
-    };
-    let requests = tokio_stream::iter([WatchRequest::from(create)]).chain(tokio_stream::pending());
-    let mut watch = user.client.watch().watch(requests).await.unwrap().into_inner();
-    assert!(watch.message().await.unwrap().unwrap().created);
-    let request = DeleteRangeRequest { key, range_end, prev_kv: true };
+    let (mut watch, keys) = (user.stream().await, WatchCreateRequest::between("k", "l"));
+    let create = WatchCreateRequest { start_revision, prev_kv: true, ..keys };
+    assert!(watch.create(create).await.created);
+    let request = DeleteRangeRequest { prev_kv: true, ..DeleteRangeRequest::between("k", "l") };
     let deleted = user.client.kv().delete_range(request).await.unwrap().into_inner().prev_kvs;
-    let events = watch.message().await.unwrap().unwrap().events;
+    let events = watch.next().await.unwrap().events;
     assert_eq!(deleted.len(), 32);
     assert!(Vec::from_iter(events.into_iter().filter_map(|it| it.prev_kv)) == deleted);
     drop(watch);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use detcd_api::Error;
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
+use detcd_api::etcdserverpb::watch_request::RequestUnion::{CancelRequest, ProgressRequest};
 use detcd_api::etcdserverpb::*;
 use detcd_node::config::Config;
 use tonic::Code;
@@ -83,7 +83,7 @@ async fn ids_progress_and_compaction_concern_only_their_watcher() {
     let (_member, proxy, user) = proxied("").await;
     user.put("a", "").await.unwrap();
     let (mut other, mut watch) = (user.watch(0).await, user.watch(0).await);
-    let progress = || RequestUnion::ProgressRequest(WatchProgressRequest {});
+    let progress = || ProgressRequest(WatchProgressRequest {});
     let told = watch.ask(progress()).await;
     assert_eq!((told.watch_id, told.header.unwrap().revision), (-1, 2));
     let named = WatchCreateRequest { watch_id: 1, prev_kv: true, ..watch_from(0) };
@@ -91,9 +91,7 @@ async fn ids_progress_and_compaction_concern_only_their_watcher() {
     assert_eq!(watch.create(named).await.cancel_reason, Error::DuplicateWatchId.message());
     let ids = [watch.ask(progress()).await.watch_id, watch.next().await.unwrap().watch_id];
     assert!(matches!(ids, [0, 1] | [1, 0]), "{ids:?}");
-    assert!(
-        watch.ask(RequestUnion::CancelRequest(WatchCancelRequest { watch_id: 0 })).await.canceled
-    );
+    assert!(watch.ask(CancelRequest(WatchCancelRequest { watch_id: 0 })).await.canceled);
     user.client.kv().compact(CompactionRequest { revision: 2, physical: true }).await.unwrap();
     assert_eq!(watch.create(watch_from(1)).await.watch_id, 2);
     let ended = watch.next().await.unwrap();
@@ -109,7 +107,7 @@ async fn ids_progress_and_compaction_concern_only_their_watcher() {
 async fn a_watcher_in_the_future_does_not_block_the_progress_of_others() {
     let (member, _proxy, user) = proxied("").await;
     let (_future, mut current) = (user.watch(2).await, user.watch(0).await);
-    let told = current.ask(RequestUnion::ProgressRequest(WatchProgressRequest {})).await;
+    let told = current.ask(ProgressRequest(WatchProgressRequest {})).await;
     assert_eq!((told.watch_id, told.header.unwrap().revision), (-1, 1));
     user.put("a", "").await.unwrap();
     member.until_watchers(1).await;
@@ -129,8 +127,7 @@ async fn only_watchers_that_opt_in_get_fragments_and_progress_notifications() {
         .create(WatchCreateRequest { fragment: true, progress_notify: true, ..watch_from(0) })
         .await;
     assert_eq!(asking.next().await.unwrap().events, []);
-    let delete = DeleteRangeRequest { key: "a".into(), range_end: "c".into(), prev_kv: false };
-    user.client.kv().delete_range(delete).await.unwrap();
+    user.client.kv().delete_range(DeleteRangeRequest::between("a", "c")).await.unwrap();
     assert_eq!(plain.next().await.unwrap().events.len(), 2);
     asking.expect(4, 4).await;
     asking.expect(4, 4).await;
@@ -143,8 +140,7 @@ async fn the_stream_limit_of_a_member_does_not_limit_the_watchers_of_its_proxy()
     let (_proxy, user) = grpc_proxy(&member.address, "").await;
     let mut watch = user.stream().await;
     for number in 0..7 {
-        let key = number.to_string().into();
-        let creating = watch.create(WatchCreateRequest { key, ..Default::default() });
+        let creating = watch.create(WatchCreateRequest::key(number.to_string()));
         tokio::time::timeout(Duration::from_secs(60), creating).await.unwrap();
     }
     for number in 0..7 {
