@@ -286,8 +286,8 @@ mod tests {
             ([Inconclusive; 3], 2),
             ([Violation, Pass, Pass], 0),
         ] {
-            let run = |seed: u64| Run { seed, ..run(verdicts[seed as usize]) };
-            assert_eq!(until_conclusive(0, 3, &run).seed, last);
+            let attempt = |seed: u64| Run { seed, ..run(verdicts[seed as usize]) };
+            assert_eq!(until_conclusive(0, 3, &attempt).seed, last);
         }
     }
 

@@ -104,8 +104,30 @@ fn a_run_reports_every_fact_that_the_invariants_need() {
     // Whether a log is truncated in this run depends on timing. Other tests cover truncation with handwritten
     // histories.
     told.remove("truncated");
-    assert!(!told.contains("of no sound disk"));
-    assert_eq!(told.len(), 21, "one of the other kinds is missing from {told:?}");
+    let expected = [
+        "started",
+        "started with a vote",
+        "stopped",
+        "leads",
+        "stands for election",
+        "follows",
+        "voted",
+        "acknowledged",
+        "appended",
+        "durable",
+        "committed",
+        "applied",
+        "snapshot built",
+        "snapshot installed",
+        "purged",
+        "joint membership",
+        "membership",
+        "read begun",
+        "read granted",
+        "read asked",
+        "read answered",
+    ];
+    assert_eq!(told, expected.into_iter().collect());
 }
 
 #[test]

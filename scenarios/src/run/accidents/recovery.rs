@@ -94,9 +94,10 @@ impl Accidents {
     async fn waits_for_operator(&self, plan: &Plan, missing: &[&usize], since: Duration) -> bool {
         // As in etcd, the alarm for the whole cluster outlasts the value that has caused it.
         let was_changed = !self.ledger.lock().changed_values.is_empty();
+        let names_no_member = |alarm: &str| !alarm.contains("memberID");
         if was_changed
             && !plan.cluster.corruption_checks.is_zero()
-            && self.shows_alarm(|it| !it.contains("memberID")).await
+            && self.shows_alarm(names_no_member).await
         {
             return true;
         }

@@ -102,6 +102,7 @@ pub(crate) fn files_of(disk: &SimDisk) -> Files {
     disk.names().into_iter().filter_map(read).collect()
 }
 
+#[track_caller]
 pub(crate) fn write_all(disk: &dyn Disk, files: &Files) {
     let written = files.iter().try_for_each(|(name, bytes)| {
         let file = disk.open(name, true)?;

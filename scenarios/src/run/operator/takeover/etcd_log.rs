@@ -128,8 +128,8 @@ pub(super) fn entry(request: &InternalRaftRequest) -> Entry {
 pub(super) fn change(kind: ConfChangeType, node_id: u64, member: &serde_json::Value) -> Entry {
     let context = member.to_string().into();
     let change = ConfChange { r#type: kind.into(), node_id, context, ..Default::default() };
-    let (kind, data) = (EntryType::EntryConfChange, change.encode_to_vec().into());
-    Entry { r#type: kind.into(), data, ..Default::default() }
+    let data = change.encode_to_vec().into();
+    Entry { r#type: EntryType::EntryConfChange.into(), data, ..Default::default() }
 }
 
 pub(super) struct Log {

@@ -39,7 +39,7 @@ where
     });
 }
 
-/// Shuts down the connections gracefully when `stop` completes. Never returns.
+/// Serves `router` on port 2379, and shuts down the connections gracefully when `stop` completes. Never returns.
 pub(crate) async fn serve(
     around: Surroundings,
     router: Router,

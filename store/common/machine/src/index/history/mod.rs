@@ -208,6 +208,7 @@ mod tests {
         history.put(at(2), 0);
         history.put(at(3), 0);
         history.delete(at(5));
+        assert_eq!(history.newest(), Some(at(5)));
         history.put(at(7), 0);
         history.put(at(8), 9);
         history
