@@ -27,8 +27,8 @@ mod watch;
 
 /// Time limit for opening a stream.
 const OPEN_PATIENCE: Duration = Duration::from_secs(2);
-/// The pause after a failed login doubles this often. A login that misses its deadline is still written to the log, so
-/// a constant pause could keep a slow cluster overloaded for ever.
+/// After failed logins, the pause and the time limit double this often. A login that misses its deadline is still
+/// written to the log, so constant times could keep a slow cluster overloaded for ever.
 const LOGIN_DOUBLINGS_MAX: u32 = 4;
 /// How long a watcher waits for a response before it acts on its own, for example by requesting progress.
 const TICK: Duration = Duration::from_millis(100);
@@ -130,8 +130,7 @@ impl<W: World> Watcher<W> {
             let member = self.members.pick(&mut dice);
             let opening = self.open(member, is_narrow, &mut watches, &mut failed_logins, &mut dice);
             let Some(connection) = opening.await else {
-                let factor = 1 << failed_logins.min(LOGIN_DOUBLINGS_MAX);
-                self.machine.sleep(dice.millis(50..=300) * factor).await;
+                self.machine.sleep(dice.millis(50..=300) * backoff(failed_logins)).await;
                 continue;
             };
             let reason = self.follow(connection, &mut watches, silent_ticks_max, &mut dice).await;
@@ -187,8 +186,9 @@ impl<W: World> Watcher<W> {
             let id = if own_ids { index as i64 + 1 } else { 0 };
             requests.try_send(watch.create(member, id)).ok()?;
         }
+        let patience = OPEN_PATIENCE * backoff(*failed_logins);
         let token =
-            authenticate(&self.machine, channel.clone(), self.login.as_ref(), OPEN_PATIENCE).await;
+            authenticate(&self.machine, channel.clone(), self.login.as_ref(), patience).await;
         *failed_logins = if token.is_some() { 0 } else { *failed_logins + 1 };
         let mut client = client(channel, token?).watch();
         let opening = client.watch(ReceiverStream::new(queue));
@@ -290,6 +290,10 @@ impl<W: World> Watcher<W> {
         }
         true
     }
+}
+
+fn backoff(failed_logins: u32) -> u32 {
+    1 << failed_logins.min(LOGIN_DOUBLINGS_MAX)
 }
 
 /// Passes a response to its watch. Returns false if the store refused a watch.
