@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use detcd_api::peer::{self, command::Command};
 use detcd_node::observer::Observation;
+use jepsen_like::history::{History, LeaseRequest, Outcome, Request};
 use prost::Message;
 use sim::cluster::Record;
 
@@ -15,9 +16,26 @@ use crate::plan::ClusterPlan;
 /// A new leader spreads out the deadlines of many leases, to 750 per second. Half of that allows for rounding.
 const LEASES_PER_SECOND: i64 = 375;
 
+/// The lease and the start of each renewal that did not succeed. It may have moved the leader's deadline without a
+/// trace in the log.
+pub(crate) fn unconfirmed_renewals(history: &History) -> Vec<(i64, Duration)> {
+    let operations = history.operations().list.into_iter();
+    let renewals = operations.filter_map(|it| match (it.request, it.outcome) {
+        (Request::Lease(LeaseRequest::KeepAlive { id }), Outcome::Fail(_) | Outcome::Info(_)) => {
+            Some((*id, Duration::from_micros(it.call)))
+        }
+        _ => None,
+    });
+    renewals.collect()
+}
+
 /// Returns the time and the description of the first checkpoint that gives a lease more time than the one before. A
-/// renewal adds a checkpoint of 0, which clears the earlier one.
-pub(crate) fn first_gain(records: &[Record], plan: &ClusterPlan) -> Option<(Duration, String)> {
+/// successful renewal adds a checkpoint of 0, which clears the earlier one.
+pub(crate) fn first_gain(
+    records: &[Record],
+    unconfirmed: &[(i64, Duration)],
+    plan: &ClusterPlan,
+) -> Option<(Duration, String)> {
     // A new leader adds an election timeout, but an interval passes before its first checkpoint. The actor
     // `settings` may shorten the interval to a second.
     let interval =
@@ -40,7 +58,9 @@ pub(crate) fn first_gain(records: &[Record], plan: &ClusterPlan) -> Option<(Dura
                 for lease in checkpoints.leases {
                     let (id, after) = (lease.id, lease.remaining_ttl);
                     let before = left.insert(id, after).unwrap_or(0);
-                    if before > 0 && after > before + gain_max {
+                    let may_be_renewed =
+                        || unconfirmed.iter().any(|(it, at)| *it == id && *at <= record.time);
+                    if before > 0 && after > before + gain_max && !may_be_renewed() {
                         let text = format!("lease {id} has {after} s left, after {before} s");
                         return Some((record.time, text));
                     }
@@ -58,6 +78,14 @@ mod tests {
     use crate::run::test_records::{applied, record};
 
     fn gains(election_seconds: u64, checkpoints: &[i64]) -> bool {
+        gains_despite(&[], election_seconds, checkpoints)
+    }
+
+    fn gains_despite(
+        unconfirmed: &[(i64, Duration)],
+        election_seconds: u64,
+        checkpoints: &[i64],
+    ) -> bool {
         let entry = |(index, &remaining_ttl)| {
             let leases = vec![peer::lease_checkpoints::Lease { id: 7, remaining_ttl }];
             record(
@@ -67,12 +95,21 @@ mod tests {
         };
         let election_timeout = Duration::from_secs(election_seconds);
         let plan = ClusterPlan { election_timeout, ..ClusterPlan::default() };
-        first_gain(&Vec::from_iter((1..).zip(checkpoints).map(entry)), &plan).is_some()
+        let records = Vec::from_iter((1..).zip(checkpoints).map(entry));
+        first_gain(&records, unconfirmed, &plan).is_some()
     }
 
     #[test]
     fn only_a_renewal_or_a_long_election_adds_time() {
         assert!(gains(1, &[9, 8, 9]) && gains(2, &[7, 9]));
         assert!(!gains(1, &[9, 8, 8, 0, 9]) && !gains(2, &[8, 9]));
+    }
+
+    #[test]
+    fn only_an_earlier_renewal_of_the_same_lease_may_add_time_without_an_entry() {
+        for (lease, second, is_found) in [(7, 0, false), (8, 0, true), (7, 1, true)] {
+            let unconfirmed = [(lease, Duration::from_secs(second))];
+            assert_eq!(gains_despite(&unconfirmed, 1, &[7, 9]), is_found, "{lease} at {second} s");
+        }
     }
 }

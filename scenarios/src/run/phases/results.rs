@@ -88,7 +88,10 @@ impl Run {
 
     /// The records must have one history.
     fn judge_logs(&self, records: &[Record]) {
-        if let Some((at, message)) = lease_checkpoints::first_gain(records, &self.plan.cluster) {
+        let history = History::from(self.recorder.events_from(0));
+        let renewals = lease_checkpoints::unconfirmed_renewals(&history);
+        let gain = lease_checkpoints::first_gain(records, &renewals, &self.plan.cluster);
+        if let Some((at, message)) = gain {
             self.findings.add_at(at, "lease checkpoints", message);
         }
         let is_intact = |member: &usize| {
