@@ -30,3 +30,9 @@ fn seeds_that_failed_pass() {
         assert_verdict(&plan, seed, Verdict::Pass);
     }
 }
+
+#[test]
+fn a_member_that_stops_with_a_backlog_stores_every_applied_entry() {
+    let plan = parse(swarm::NAME, include_str!("fixed_seeds/8102772.txt")).unwrap();
+    assert_verdict(&plan, 8_102_772, Verdict::Pass);
+}

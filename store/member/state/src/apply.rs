@@ -1,6 +1,7 @@
 //! Applies log entries in order, and replaces the state with received snapshots.
 
 use std::collections::BTreeMap;
+use std::sync::RwLockWriteGuard;
 
 use detcd_budget::Account;
 use detcd_machine::{
@@ -27,7 +28,7 @@ impl Rows for Fetched {
 
 impl<R: Runtime> State<R> {
     /// Applies the entry at `position`. For a command, calls `publish` with the result before waking the tasks that
-    /// wait for the entry. An error means that the disk failed and the member must stop.
+    /// wait for the entry. An error means that the disk failed or the state is closed, and the member must stop.
     pub async fn advance(
         &self,
         position: Position,
@@ -39,9 +40,18 @@ impl<R: Runtime> State<R> {
             Step::Command(by, command) => {
                 self.advance_command(position, (by, command), publish).await
             }
-            Step::Blank => Ok(self.advance_mark(position, None)),
-            Step::Membership(change) => Ok(self.advance_mark(position, Some(change))),
+            Step::Blank => self.advance_mark(position, None),
+            Step::Membership(change) => self.advance_mark(position, Some(change)),
         }
+    }
+
+    /// Refuses all further entries, so that the storage's last commit includes every applied entry.
+    pub fn refuse_entries(&self) {
+        self.write_core().closed = true;
+    }
+
+    fn open_core(&self) -> Result<RwLockWriteGuard<'_, Core>, Error> {
+        Some(self.write_core()).filter(|core| !core.closed).ok_or(Error::Stopped)
     }
 
     async fn advance_command(
@@ -61,7 +71,7 @@ impl<R: Runtime> State<R> {
             _ => self.storage.fetch_all(needed).await?,
         };
         let fetched = Fetched { rows };
-        let mut core = self.write_core();
+        let mut core = self.open_core()?;
         assert!(
             core.last_applied.position.index < position.index
                 || core.last_applied.position.index == 0,
@@ -124,8 +134,12 @@ impl<R: Runtime> State<R> {
         Ok(rows)
     }
 
-    fn advance_mark(&self, position: Position, change: Option<MembershipStep>) -> Advanced {
-        let mut core = self.write_core();
+    fn advance_mark(
+        &self,
+        position: Position,
+        change: Option<MembershipStep>,
+    ) -> Result<Advanced, Error> {
+        let mut core = self.open_core()?;
         core.last_applied.position = position;
         let mut changes = Vec::new();
         if let Some(MembershipStep { membership, removed }) = change {
@@ -138,7 +152,7 @@ impl<R: Runtime> State<R> {
         core.fingerprints.applied(digest);
         drop(core);
         self.applied.raise(position.index);
-        Advanced { position, revision, digest, applied: None }
+        Ok(Advanced { position, revision, digest, applied: None })
     }
 
     /// Installs a received snapshot with `install` and loads the new state.

@@ -96,6 +96,8 @@ struct Core {
     epoch: u64,
     /// `true` while a snapshot is being installed. `machine` and the storage may then contain different states.
     replacing: bool,
+    /// Whether further entries are refused.
+    closed: bool,
 }
 
 impl<R: Runtime> State<R> {
@@ -119,6 +121,7 @@ impl<R: Runtime> State<R> {
                 fingerprints,
                 epoch: 0,
                 replacing: false,
+                closed: false,
             }),
             storage,
             hash_passes: hash::Passes::default(),

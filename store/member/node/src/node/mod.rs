@@ -128,7 +128,7 @@ const CLIENTS_LIMIT: Duration = Duration::from_secs(8);
 /// How long shutdown waits for the member's background tasks to finish.
 const TASKS_LIMIT: Duration = Duration::from_secs(1);
 /// How long shutdown waits for the applier. After a failure of the log, the applier may wait for a commit in vain.
-/// If the disk stalls for longer, the next start applies the last entries again, as after a crash.
+/// The next start applies the entries that are left.
 const APPLIER_LIMIT: Duration = Duration::from_secs(3);
 
 impl<R: Runtime> Node<R> {
@@ -215,10 +215,11 @@ impl<R: Runtime> Node<R> {
             tracing::warn!(%error, "raft did not stop cleanly");
         }
         self.tasks.end(TASKS_LIMIT).await;
-        // No entry may be applied after the last commit. The next start would apply and audit that entry again.
         if R::timeout(APPLIER_LIMIT, self.applier_finished.stopped()).await.is_err() {
             tracing::warn!("shutdown timed out waiting for committed entries to be applied");
         }
+        // No entry may be applied after the last commit. The next start would apply and audit that entry again.
+        self.replica.state().refuse_entries();
         // The log stops first, because the database commits only entries that are durable in the log.
         self.log.stop().await;
         self.storage.stop().await;

@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed test panics")]
 
+mod closing;
 mod hash;
 mod indexed_events;
 mod member;

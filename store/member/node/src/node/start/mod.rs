@@ -93,6 +93,7 @@ struct Opened<R: Runtime> {
     clients: Tasks<R>,
     log: Option<wal::Log<R>>,
     storage: Option<Storage<R>>,
+    state: Option<Arc<State<R>>>,
     index: Option<LoadedIndex>,
     raft: Option<Raft<R>>,
     applier_finished: Option<Stop>,
@@ -106,6 +107,7 @@ impl<R: Runtime> Default for Opened<R> {
             clients: Tasks::default(),
             log: None,
             storage: None,
+            state: None,
             index: None,
             raft: None,
             applier_finished: None,
@@ -140,11 +142,15 @@ impl<R: Runtime> Opened<R> {
         if let Some(finished) = self.applier_finished {
             let _ = R::timeout(ABANDON_LIMIT, finished.stopped()).await;
         }
-        if let Some(storage) = self.storage {
-            storage.stop().await;
+        // The order and its reasons are those of `Node::stop`.
+        if let Some(state) = self.state {
+            state.refuse_entries();
         }
         if let Some(log) = self.log {
             log.stop().await;
+        }
+        if let Some(storage) = self.storage {
+            storage.stop().await;
         }
     }
 }
@@ -402,6 +408,7 @@ async fn assemble<R: Runtime>(
         config.warning_apply_duration,
     );
     opened.applier_finished = Some(applier.finished());
+    opened.state = Some(state.clone());
     let links = Links::new(peers.clone(), log.clone(), config).with_log_store(log_store.clone());
     let raft_config = raft::config(config)
         .validate()
