@@ -130,7 +130,7 @@ fn decided(operation: &Operation<'_>) -> Option<(Micros, bool)> {
     }
 }
 
-/// Whether the user may have had the permission (`permits`), or may have lacked it, during the operation.
+/// Whether the user's permission could have been `permits` at some time between `call` and `end`.
 fn is_possible(changes: &[Change], permits: bool, call: Micros, end: Micros) -> bool {
     let first = Change { call: 0, end: Some(0), permits: false };
     let over = |change: &Change| {

@@ -27,8 +27,8 @@ mod watch;
 
 /// Time limit for opening a stream.
 const OPEN_PATIENCE: Duration = Duration::from_secs(2);
-/// After failed logins, the pause and the time limit double this often. A login that misses its deadline is still
-/// written to the log, so constant times could keep a slow cluster overloaded for ever.
+/// Each failed login doubles the pause and the time limit, at most this many times. A login that misses its deadline is
+/// still written to the log, so constant times could keep a slow cluster overloaded for ever.
 const LOGIN_DOUBLINGS_MAX: u32 = 4;
 /// How long a watcher waits for a response before it acts on its own, for example by requesting progress.
 const TICK: Duration = Duration::from_millis(100);

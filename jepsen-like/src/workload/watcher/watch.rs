@@ -206,7 +206,7 @@ impl Watch {
         Some(id)
     }
 
-    /// Ends the watch because the server has broken the protocol. The checker accepts no such `reason`.
+    /// Ends the watch because the server has broken the protocol. The checker reports `reason` as a violation.
     pub(super) fn abort(&mut self, reason: &str) {
         if matches!(self.stage, Stage::Active(_)) {
             let reason = reason.to_owned();

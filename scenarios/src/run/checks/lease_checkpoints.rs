@@ -16,8 +16,8 @@ use crate::plan::ClusterPlan;
 /// A new leader spreads out the deadlines of many leases, to 750 per second. Half of that allows for rounding.
 const LEASES_PER_SECOND: i64 = 375;
 
-/// The lease and the start of each renewal that did not succeed. It may have moved the leader's deadline without a
-/// trace in the log.
+/// Returns the lease id and the start time of each renewal that did not succeed. Such a renewal may have moved the
+/// lease's deadline without a log entry.
 pub(crate) fn unconfirmed_renewals(history: &History) -> Vec<(i64, Duration)> {
     let operations = history.operations().list.into_iter();
     let renewals = operations.filter_map(|it| match (it.request, it.outcome) {

@@ -1,4 +1,4 @@
-//! Tests the end of applying at a shutdown.
+//! Tests that a stopping member applies no further entries.
 
 use detcd_machine::{Command, Put, Requester};
 use detcd_state::Step;

@@ -39,7 +39,7 @@ impl World {
         Self { history, hub, member: Arc::default(), stop: Stop::default(), options }
     }
 
-    /// Applies and publishes one request.
+    /// Applies `changes` as one revision, and publishes their events.
     pub(crate) fn apply(&self, changes: &[Change<'_>]) {
         let (revision, events) = self.history.apply(changes);
         self.hub.publish(revision, &events);

@@ -72,7 +72,7 @@ async fn fill_segments(member: &Member) {
     until_free(member.peer_port).await;
 }
 
-/// Includes a member that does not find its own name in the member list (S96).
+/// One case is a name that is missing from the initial cluster (S96).
 #[tokio::test]
 async fn wrong_flags_are_refused_before_a_directory_is_created() {
     let not_listed = "couldn't find local name \"other\" in the initial cluster configuration";

@@ -20,8 +20,8 @@ struct Snapshot {
     frames: Vec<(u8, Vec<u8>, Vec<u8>)>,
 }
 
-/// Another cluster, an applied index that differs from the header's, and a wrong count of rows. The checksums stay
-/// valid. The storage's `invalid_snapshots` has all other flaws.
+/// These edits give a snapshot another cluster id, a wrong applied index and a wrong count of rows. The checksums stay
+/// valid. The storage package tests the other invalid frames, in `invalid_snapshots.rs`.
 const FLAWS_OF_FRAMES: [fn(&mut Snapshot); 3] =
     [|it| it.frames[0].2[4] ^= 1, |it| it.frames[1].2[16] ^= 1, |it| it.frames[7].2[0] += 1];
 const FLAWS_OF_CHUNKS: [fn(&mut SnapshotChunk); 7] = [
