@@ -1,5 +1,6 @@
 //! Leader completeness: "if a log entry is committed in a given term, then that entry will be present in the logs of
 //! the leaders for all higher-numbered terms" (Raft paper, figure 3; openraft, tests-turmoil, `leader_completeness`).
+//! An old leader may commit after its successor's election, so the checker compares the two reports in either order.
 
 use std::collections::BTreeMap;
 
@@ -15,9 +16,11 @@ pub(super) struct LeaderCompleteness {
     /// For each member and term, where its log ended before the entries of that term. A leader may report its role
     /// after its first entry, whose term would hide an outdated log.
     ends_before: BTreeMap<(MemberId, u64), LogId>,
+    /// The leader of each term, and the end of the log with which it won.
+    elections: BTreeMap<u64, (MemberId, LogId)>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone, Copy)]
 struct Commit {
     entry: LogId,
     /// The term of the commit. The entry's own term may be earlier.
@@ -31,7 +34,11 @@ impl Property for LeaderCompleteness {
         match &seen.fact {
             Fact::Committed { last: entry } | Fact::Applied { entry, .. } => {
                 let (entry, term, by) = (*entry, entry.term.max(member.term), seen.member);
-                self.committed.entry(entry.index).or_insert(Commit { entry, term, by });
+                let commit = Commit { entry, term, by };
+                self.committed.entry(entry.index).or_insert(commit);
+                for (term, (leader, last)) in self.elections.range(term + 1..) {
+                    commit.expect_in(*last, &format!("member {leader} won term {term}"), report);
+                }
             }
             Fact::Appended { from, .. } => {
                 let precedes = |last: &LogId| last.term < from.term && last.index + 1 == from.index;
@@ -40,20 +47,28 @@ impl Property for LeaderCompleteness {
                 }
             }
             Fact::Role { role: Role::Leader, term } => {
-                let earlier = self.committed.values().rev().find(|commit| commit.term < *term);
                 let last = self.ends_before.get(&(seen.member, *term)).copied().or(member.last);
-                if let (Some(Commit { entry, term: since, by }), Some(last)) = (earlier, last)
-                    && (last.index < entry.index || last.term < entry.term)
-                {
-                    let text = format!(
-                        "it won term {term} with a log that ends at index {} of term {}, but member {by} knew \
-                         index {} of term {} as committed in term {since}",
-                        last.index, last.term, entry.index, entry.term
-                    );
-                    report("LEADER_COMPLETENESS", text);
+                let Some(last) = last else { return };
+                self.elections.entry(*term).or_insert((seen.member, last));
+                if let Some(commit) = self.committed.values().rfind(|commit| commit.term < *term) {
+                    commit.expect_in(last, &format!("it won term {term}"), report);
                 }
             }
             _ => {}
+        }
+    }
+}
+
+impl Commit {
+    fn expect_in(self, last: LogId, election: &str, report: &mut Report<'_>) {
+        let Self { entry, term, by } = self;
+        if last.index < entry.index || last.term < entry.term {
+            let text = format!(
+                "{election} with a log that ends at index {} of term {}, but member {by} knew index {} of term {} \
+                 as committed in term {term}",
+                last.index, last.term, entry.index, entry.term
+            );
+            report("LEADER_COMPLETENESS", text);
         }
     }
 }

@@ -282,6 +282,8 @@ fn the_checks_of_elections_ignore_what_a_rolled_back_member_forgot() {
     assert_eq!(broken(&[(2, leads(3))]), Some("LEADER_COMPLETENESS"));
     assert_eq!(broken(&[(1, leads(4))]), None);
     assert_eq!(broken(&[(3, leads(4))]), Some("ELECTION_SAFETY"));
+    assert_eq!(broken(&[(5, committed(2, 7))]), Some("LEADER_COMPLETENESS"));
+    assert_eq!(broken(&[(6, follows(4)), (6, committed(2, 7))]), None);
 }
 
 #[test]

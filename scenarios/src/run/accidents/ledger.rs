@@ -76,7 +76,7 @@ pub(super) struct Ledger {
     /// For each member: when it became leader (true), and when it started or took another role (false).
     roles: BTreeMap<usize, Vec<(Duration, bool)>>,
     elections: Invariants,
-    /// The time of each invalid election. The key is its term and the rule of Raft that it broke.
+    /// When each invalid election showed. The key is the term of that report, and the broken rule of Raft.
     pub(super) invalid_elections: BTreeMap<(u64, &'static str), Duration>,
     /// Whether a member has received the state of another one.
     pub(super) has_copies: bool,
@@ -207,16 +207,20 @@ impl Ledger {
     fn check_election(&mut self, record: &Record) {
         let Record { member, time, .. } = *record;
         let events = member_events::of(record, &|id| self.members.number(id));
-        let violation = self.elections.violation_in(&events);
-        let Some(rule) = violation.map(|it| it.guarantee) else { return };
-        let Observation::Role { term, .. } = record.observation else { return };
+        let Some(violation) = self.elections.violation_in(&events).cloned() else { return };
+        let (Observation::Role { term, .. } | Observation::Committed { term, .. }) =
+            record.observation
+        else {
+            return;
+        };
+        let rule = violation.guarantee;
         // Once an invalid election has lost committed entries, later leaders lack them too.
         let is_consequence = rule == "LEADER_COMPLETENESS" && !self.invalid_elections.is_empty();
         self.invalid_elections.entry((term, rule)).or_insert(time);
-        let campaign = self.roles[&member].last().map_or(time, |(since, _)| *since);
-        if !is_consequence && !self.was_blind(campaign, time) {
-            let message = format!("member {member} wins term {term}, which breaks {rule}");
-            self.findings.add_at(time, "one history", message);
+        // The member has collected the votes or the acknowledgements in its present role.
+        let since = self.roles[&member].last().map_or(time, |(since, _)| *since);
+        if !is_consequence && !self.was_blind(since, time) {
+            self.findings.add_at(time, "one history", format!("{rule}: {}", violation.message));
         }
     }
 
