@@ -30,10 +30,10 @@ pub(crate) fn unconfirmed_renewals(history: &History) -> Vec<(i64, Duration)> {
 }
 
 /// Returns the time and the description of the first checkpoint that gives a lease more time than the one before. A
-/// successful renewal adds a checkpoint of 0, which clears the earlier one.
+/// successful renewal adds a checkpoint of 0, which clears the earlier one. Each `unconfirmed` renewal explains one gain.
 pub(crate) fn first_gain(
     records: &[Record],
-    unconfirmed: &[(i64, Duration)],
+    mut unconfirmed: Vec<(i64, Duration)>,
     plan: &ClusterPlan,
 ) -> Option<(Duration, String)> {
     // A new leader adds an election timeout, but an interval passes before its first checkpoint. The actor
@@ -58,9 +58,12 @@ pub(crate) fn first_gain(
                 for lease in checkpoints.leases {
                     let (id, after) = (lease.id, lease.remaining_ttl);
                     let before = left.insert(id, after).unwrap_or(0);
-                    let may_be_renewed =
-                        || unconfirmed.iter().any(|(it, at)| *it == id && *at <= record.time);
-                    if before > 0 && after > before + gain_max && !may_be_renewed() {
+                    let mut take_renewal = || {
+                        unconfirmed
+                            .extract_if(.., |(it, at)| *it == id && *at <= record.time)
+                            .next()
+                    };
+                    if before > 0 && after > before + gain_max && take_renewal().is_none() {
                         let text = format!("lease {id} has {after} s left, after {before} s");
                         return Some((record.time, text));
                     }
@@ -96,7 +99,7 @@ mod tests {
         let election_timeout = Duration::from_secs(election_seconds);
         let plan = ClusterPlan { election_timeout, ..ClusterPlan::default() };
         let records = Vec::from_iter((1..).zip(checkpoints).map(entry));
-        first_gain(&records, unconfirmed, &plan).is_some()
+        first_gain(&records, unconfirmed.to_vec(), &plan).is_some()
     }
 
     #[test]
@@ -111,5 +114,6 @@ mod tests {
             let unconfirmed = [(lease, Duration::from_secs(second))];
             assert_eq!(gains_despite(&unconfirmed, 1, &[7, 9]), is_found, "{lease} at {second} s");
         }
+        assert!(gains_despite(&[(7, Duration::ZERO)], 1, &[7, 9, 7, 9]));
     }
 }

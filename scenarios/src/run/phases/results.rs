@@ -90,7 +90,7 @@ impl Run {
     fn judge_logs(&self, records: &[Record]) {
         let history = History::from(self.recorder.events_from(0));
         let renewals = lease_checkpoints::unconfirmed_renewals(&history);
-        let gain = lease_checkpoints::first_gain(records, &renewals, &self.plan.cluster);
+        let gain = lease_checkpoints::first_gain(records, renewals, &self.plan.cluster);
         if let Some((at, message)) = gain {
             self.findings.add_at(at, "lease checkpoints", message);
         }
