@@ -58,7 +58,7 @@ use self::signals::{EndSignal, STOP_LIMIT};
 #[global_allocator]
 static ALLOCATOR: detcd_allocator::MiMalloc = detcd_allocator::MiMalloc;
 
-type Running = (daemon::Member, Guard, Option<AuditLog>);
+type Running = (daemon::Member, Guard);
 
 /// Why the process ends without an error.
 enum Reason {
@@ -146,16 +146,35 @@ fn complain(problems: &[String]) {
     }
 }
 
-async fn run(settings: Settings, log: Log, mut signal: EndSignal) -> Result<Reason, String> {
+async fn run(settings: Settings, log: Log, signal: EndSignal) -> Result<Reason, String> {
+    let mut audit = None;
+    let reason = serve(settings, log, signal, &mut audit).await;
+    // A member applies entries while it starts, so even a failed start may leave records.
+    close(&mut audit).await;
+    reason
+}
+
+async fn close(audit: &mut Option<AuditLog>) {
+    if let Some(audit) = audit.take() {
+        audit.close().await;
+    }
+}
+
+async fn serve(
+    settings: Settings,
+    log: Log,
+    mut signal: EndSignal,
+    audit: &mut Option<AuditLog>,
+) -> Result<Reason, String> {
     let mut reloads =
         Reloads::listen(log).map_err(|error| format!("cannot handle signals: {error}"))?;
     let gate = ClientGate::closed(&settings.config, settings.shares_ports);
     let node = tokio::select! {
         biased;
         signal = signal.received() => return Ok(Reason::Signal(signal)),
-        started = start(settings.clone(), gate.clone()) => started?,
+        started = start(settings.clone(), gate.clone(), audit) => started?,
     };
-    let Some((node, mut guard, audit)) = node else { return Ok(Reason::Removed) };
+    let Some((node, mut guard)) = node else { return Ok(Reason::Removed) };
     if settings.serves_profiles {
         node.answers().add_pages(profiles::pages());
         tracing::info!(path = "/debug/pprof", "pprof is enabled");
@@ -188,12 +207,13 @@ async fn run(settings: Settings, log: Log, mut signal: EndSignal) -> Result<Reas
             }
         },
     };
-    let stopped = stop((node, guard, audit), reason).await;
+    let stopped = stop((node, guard), audit, reason).await;
     stopped.map_err(|problem| format!("the member cannot go on: {problem}"))
 }
 
 async fn stop(
-    (node, mut guard, audit): Running,
+    (node, mut guard): Running,
+    audit: &mut Option<AuditLog>,
     reason: Result<Reason, String>,
 ) -> Result<Reason, String> {
     let loss = guard.last_look(STOP_LIMIT).await;
@@ -204,9 +224,7 @@ async fn stop(
     if !has_stopped {
         tracing::warn!("stopping took too long; the next start replays the log");
     }
-    if let Some(audit) = audit {
-        audit.close().await;
-    }
+    close(audit).await;
     match loss {
         None => reason,
         Some(loss) if !has_stopped => Err(loss.to_string()),
@@ -215,7 +233,11 @@ async fn stop(
 }
 
 /// Starts the member; `None` if the cluster has removed it.
-async fn start(settings: Settings, gate: ClientGate) -> Result<Option<Running>, String> {
+async fn start(
+    settings: Settings,
+    gate: ClientGate,
+    audit_log: &mut Option<AuditLog>,
+) -> Result<Option<Running>, String> {
     let place = DataDir::of(&settings);
     let Settings {
         mut config, data_dir, certificate_years, tracing, skips_fsync, srv, audit, ..
@@ -252,12 +274,8 @@ async fn start(settings: Settings, gate: ClientGate) -> Result<Option<Running>, 
         Some(tracing) => Arc::new(tracing.start()),
         None => Arc::new(NoObserver),
     };
-    let audit = match audit {
-        Some(audit) => Some(audit.start(disk.clone()).await?),
-        None => None,
-    };
-    let observer = match &audit {
-        Some(audit) => audit.observer(observer),
+    let observer = match audit {
+        Some(audit) => audit_log.insert(audit.start(disk.clone()).await?).observer(observer),
         None => observer,
     };
     let environment = Environment { network: Arc::new(gate), disk, observer };
@@ -266,7 +284,7 @@ async fn start(settings: Settings, gate: ClientGate) -> Result<Option<Running>, 
         Ok(node) => {
             let guard = Guard::new(guarded, &node);
             place.mark(&folders).await;
-            Ok(Some((node, guard, audit)))
+            Ok(Some((node, guard)))
         }
         Err(error) if error.is_removal() => {
             tracing::warn!("{error}; its data directory must be removed");
