@@ -372,6 +372,10 @@ fn is_linearizable(call: &Call) -> bool {
     let is_local_read = |op: &RequestOp| matches!(&op.request, Some(request_op::Request::RequestRange(range)) if range.serializable);
     match call.method.name() {
         "Range" | "RangeStream" => !decode::<RangeRequest>(&call.request).serializable,
+        "MemberList" => {
+            let is_from_member = header(call).is_none_or(|it| it.member_id != 0);
+            is_from_member && decode::<MemberListRequest>(&call.request).linearizable
+        }
         "Txn" => {
             let txn: TxnRequest = decode(&call.request);
             !txn.success.iter().chain(&txn.failure).all(is_local_read)

@@ -37,7 +37,7 @@ impl Log for OwnLog {
         self.lock().predict(commands)
     }
 
-    fn succeeded(&self, command: Command, response: &[u8]) {
+    fn succeeded(&self, mut command: Command, response: &[u8]) {
         let mut timeline = self.lock();
         let revision = match command.method {
             "Put" | "DeleteRange" | "Txn" | "LeaseRevoke" | "Unlock" | "Proclaim" | "Resign" => {
@@ -45,6 +45,10 @@ impl Log for OwnLog {
             }
             _ => timeline.store().keys.revision(),
         };
+        // The first list stands for the entry that has founded the cluster.
+        if command.method == "MemberList" && timeline.store().tables.members.is_empty() {
+            command = Command::conf_change(decode::<MemberListResponse>(response).members);
+        }
         let index = timeline.entries().len() as u64 + 1;
         timeline.push(Entry { index, time: index, revision, command: Some(command) });
     }
@@ -110,6 +114,7 @@ pub async fn run<W: World>(machine: W, count: usize) -> Result<Calls, Problem> {
     let (weights, mut dice) = (caller.weights(), machine.dice("sequential caller"));
     let root = || "root".to_owned();
     let set_up = [
+        ("MemberList", Vec::new()),
         ("UserAdd", AuthUserAddRequest::new("root", "root").encode_to_vec()),
         ("UserGrantRole", AuthUserGrantRoleRequest { user: root(), role: root() }.encode_to_vec()),
     ];

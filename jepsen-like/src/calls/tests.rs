@@ -403,3 +403,32 @@ fn the_status_and_the_health_pages_show_an_alarm() {
         }
     }
 }
+
+#[test]
+fn calls_about_members_follow_the_membership_in_the_log() {
+    let list = |members: &[(u64, bool)]| {
+        let member = |&(id, is_learner)| Member { id, is_learner, ..Member::default() };
+        MemberListResponse { header: None, members: members.iter().map(member).collect() }
+    };
+    let mut cluster = Cluster::default();
+    cluster.commit("ConfChange", &list(&[(1, false)]));
+    cluster.commit("ConfChange", &list(&[(1, false), (2, true)]));
+    for (members, linearizable, is_right) in [
+        (&[(1, false), (2, true)][..], true, true),
+        (&[(1, true), (2, true)], true, false),
+        (&[(1, false)], true, false),
+        (&[(1, false)], false, true),
+        (&[(3, false)], false, false),
+    ] {
+        let request = MemberListRequest { linearizable };
+        let mut call = call("MemberList", &request, [2, 2], Ok(list(members)));
+        call.begin.local = 1;
+        assert_eq!(cluster.accepts(call), is_right, "{members:?} {linearizable}");
+    }
+    for (id, is_right) in [(2, true), (3, false)] {
+        let (request, response) = (MemberRemoveRequest { id }, MemberRemoveResponse::default());
+        let mut call = call("MemberRemove", &request, [2, 2], Ok(response));
+        call.begin.local = 1;
+        assert_eq!(cluster.accepts(call), is_right, "{id}");
+    }
+}

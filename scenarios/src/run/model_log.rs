@@ -1,5 +1,7 @@
 //! Feeds the entries that members apply to the model.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use detcd_api::authpb::UserAddOptions;
 use detcd_api::etcdserverpb::*;
@@ -9,7 +11,7 @@ use jepsen_like::calls::{Entry, Log, PASSWORDS, Position, Prediction, Timeline};
 use jepsen_like::model::{Command, Requester, Store};
 use prost::Message;
 use reports::micros;
-use sim::cluster::PROXY;
+use sim::cluster::{PROXY, Record};
 
 use super::cluster::members::Members;
 use super::shared::Shared;
@@ -30,6 +32,33 @@ struct State {
     /// The number of the members' records that the timeline has seen.
     seen: usize,
     confirmations: u64,
+    /// The memberships in each member's log, by their indexes.
+    memberships: BTreeMap<usize, BTreeMap<u64, Command>>,
+}
+
+impl State {
+    fn learn(&mut self, record: &Record) {
+        let memberships = self.memberships.entry(record.member).or_default();
+        match record.observation {
+            Observation::ReadGranted { .. } | Observation::ReadAnswered { .. } => {
+                self.confirmations += 1;
+            }
+            Observation::Membership { index, ref voters, ref learners } => {
+                let voters = voters.iter().flatten().map(|id| (*id, false));
+                let member = |(id, is_learner)| Member { id, is_learner, ..Member::default() };
+                let members = learners.iter().map(|id| (*id, true)).chain(voters).map(member);
+                memberships.retain(|earlier, _| *earlier < index);
+                memberships.insert(index, Command::conf_change(members.collect()));
+            }
+            Observation::Applied { index, revision, ref command, .. }
+                if self.timeline.entries().last().is_none_or(|last| last.index < index) =>
+            {
+                let command = memberships.remove(&index).or(decode(command, Passwords::Find));
+                self.timeline.push(Entry { index, time: micros(record.time), revision, command });
+            }
+            _ => {}
+        }
+    }
 }
 
 impl ModelLog {
@@ -38,24 +67,12 @@ impl ModelLog {
     }
 
     pub(crate) fn timeline<T>(&self, look: impl FnOnce(&Timeline) -> T) -> T {
-        let State { timeline, seen, confirmations } = &mut *self.state.lock();
-        *seen += self.members.cluster.observed().look_from(*seen, |records| {
-            for record in records {
-                *confirmations += u64::from(matches!(
-                    record.observation,
-                    Observation::ReadGranted { .. } | Observation::ReadAnswered { .. }
-                ));
-                if let Observation::Applied { index, revision, ref command, .. } =
-                    record.observation
-                    && timeline.entries().last().is_none_or(|last| last.index < index)
-                {
-                    let (time, command) = (micros(record.time), decode(command, Passwords::Find));
-                    timeline.push(Entry { index, time, revision, command });
-                }
-            }
+        let state = &mut *self.state.lock();
+        state.seen += self.members.cluster.observed().look_from(state.seen, |records| {
+            records.iter().for_each(|record| state.learn(record));
             records.len()
         });
-        look(timeline)
+        look(&state.timeline)
     }
 }
 

@@ -1,4 +1,4 @@
-//! The model of a whole store: keys, leases, locks, elections, alarms, users and permissions.
+//! The model of a whole store: keys, leases, locks, elections, alarms, members, users and permissions.
 //!
 //! It takes requests in their wire format, and knows the right answer to each.
 
@@ -8,6 +8,7 @@ mod key_requests;
 mod keys;
 mod leases;
 mod locks;
+mod members;
 mod reply;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -102,6 +103,8 @@ pub struct Tables {
     pub accounts: Arc<Accounts>,
     /// Each active alarm, with the id of its member.
     pub alarms: BTreeSet<(AlarmType, u64)>,
+    /// Whether each member votes, by its id. Empty until the log shows a membership.
+    pub members: Arc<BTreeMap<u64, bool>>,
 }
 
 /// What a command changes. Two commands with equal effects are interchangeable.
@@ -198,6 +201,11 @@ impl Store {
             "Resign" => self.resign(command),
             "Leader" => self.leader(command),
             "Status" => self.status(command),
+            members::CONF_CHANGE => self.conf_change(command),
+            "MemberList" => self.member_list(command),
+            "MemberRemove" | "MemberUpdate" | "MemberPromote" | "MoveLeader" => {
+                self.call_about_member(command)
+            }
             method if FOR_ROOT.contains(&method) => {
                 refuse([accounts.needs_root(&command.by)]).map(|()| any())
             }
