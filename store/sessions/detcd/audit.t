@@ -91,6 +91,17 @@ A file that cannot be renamed, such as one that is mounted into a container, kee
   $ stop etcd && grep -c 'cannot rotate the audit log' etcd.log
   1
 
+A failed start tries to write its records too. Here, the port is taken, and a full disk holds up a `gap` line.
+
+  $ serve && ctl put a 4 && stop etcd && fill
+  $ port=(--listen-client-urls "$(url 1)" --advertise-client-urls "$(url 1)")
+  $ start other etcd --data-dir other.etcd --listen-peer-urls "$(url 1 2381)" "${port[@]}" && ready other
+  $ etcd --audit-log-path logs/audit "${port[@]}" 2>&1 | grep -oE 'cannot complete the audit|Address already in use'
+  cannot complete the audit
+  Address already in use
+  [1]
+  $ stop other && rm logs/filler logs/audit
+
 Wrong settings prevent the start.
 
   $ etcd --audit-log-path stdout

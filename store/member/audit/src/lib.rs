@@ -64,8 +64,13 @@ impl<R: Runtime> AuditLog<R> {
 
     /// Writes the remaining records. Call this after the member has stopped.
     pub async fn close(self) {
+        self.close_within(CLOSE_LIMIT).await;
+    }
+
+    /// Writes the records that are queued now, but gives up after `limit`.
+    pub async fn close_within(self, limit: Duration) {
         self.queue.close();
-        if !self.writer.end(CLOSE_LIMIT).await {
+        if !self.writer.end(limit).await {
             tracing::error!("cannot complete the audit log; the next start records the gap");
         }
     }

@@ -34,6 +34,7 @@ use std::ffi::c_int;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::time::Duration;
 
 use detcd_daemon as daemon;
 use detcd_node::node::{Ending, Environment};
@@ -59,6 +60,9 @@ use self::signals::{EndSignal, STOP_LIMIT};
 static ALLOCATOR: detcd_allocator::MiMalloc = detcd_allocator::MiMalloc;
 
 type Running = (daemon::Member, Guard);
+
+/// How long an exit without an orderly stop waits for the audit log. A broken disk must not keep a failed member up.
+const ABORT_LIMIT: Duration = Duration::from_secs(1);
 
 /// Why the process ends without an error.
 enum Reason {
@@ -149,15 +153,11 @@ fn complain(problems: &[String]) {
 async fn run(settings: Settings, log: Log, signal: EndSignal) -> Result<Reason, String> {
     let mut audit = None;
     let reason = serve(settings, log, signal, &mut audit).await;
-    // A member applies entries while it starts, so even a failed start may leave records.
-    close(&mut audit).await;
-    reason
-}
-
-async fn close(audit: &mut Option<AuditLog>) {
-    if let Some(audit) = audit.take() {
-        audit.close().await;
+    // The member has failed, or has not finished its start. It may have applied entries even so.
+    if let Some(audit) = audit {
+        audit.close_within(ABORT_LIMIT).await;
     }
+    reason
 }
 
 async fn serve(
@@ -224,7 +224,9 @@ async fn stop(
     if !has_stopped {
         tracing::warn!("stopping took too long; the next start replays the log");
     }
-    close(audit).await;
+    if let Some(audit) = audit.take() {
+        audit.close().await;
+    }
     match loss {
         None => reason,
         Some(loss) if !has_stopped => Err(loss.to_string()),
