@@ -15,7 +15,7 @@ use super::{
     check_watches, health,
 };
 use crate::history::Micros;
-use crate::model::{Accounts, Answer, Command, Effect, Requester, Store};
+use crate::model::{Accounts, Answer, Command, Effect, Requester, Store, is_from_proxy};
 
 /// A member checks these against its own state, without a read index.
 const LOCAL_REFUSALS: [Error; 7] = [
@@ -373,8 +373,8 @@ fn is_linearizable(call: &Call) -> bool {
     match call.method.name() {
         "Range" | "RangeStream" => !decode::<RangeRequest>(&call.request).serializable,
         "MemberList" => {
-            let is_from_member = header(call).is_none_or(|it| it.member_id != 0);
-            is_from_member && decode::<MemberListRequest>(&call.request).linearizable
+            decode::<MemberListRequest>(&call.request).linearizable
+                && !is_from_proxy(header(call).as_ref())
         }
         "Txn" => {
             let txn: TxnRequest = decode(&call.request);

@@ -425,10 +425,14 @@ fn calls_about_members_follow_the_membership_in_the_log() {
         call.begin.local = 1;
         assert_eq!(cluster.accepts(call), is_right, "{members:?} {linearizable}");
     }
-    for (id, is_right) in [(2, true), (3, false)] {
-        let (request, response) = (MemberRemoveRequest { id }, MemberRemoveResponse::default());
-        let mut call = call("MemberRemove", &request, [2, 2], Ok(response));
+    for (id, answer, is_right) in [
+        (2, Ok(MemberRemoveResponse::default()), true),
+        (3, Ok(MemberRemoveResponse::default()), false),
+        (3, Err(Error::MemberNotFound), true),
+        (3, Err(Error::PermissionDenied), false),
+    ] {
+        let mut call = call("MemberRemove", &MemberRemoveRequest { id }, [2, 2], answer.clone());
         call.begin.local = 1;
-        assert_eq!(cluster.accepts(call), is_right, "{id}");
+        assert_eq!(cluster.accepts(call), is_right, "{id} {answer:?}");
     }
 }

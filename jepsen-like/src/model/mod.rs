@@ -19,7 +19,7 @@ pub use read::Unanswerable;
 pub use span::Span;
 pub use state::{Change, Savepoint, State};
 pub use store::{Accounts, Command, Grant, Requester, Store, Tables};
-pub(crate) use store::{Answer, Effect};
+pub(crate) use store::{Answer, Effect, is_from_proxy};
 pub use valid::{Invalid, OPERATIONS_MAX, validate};
 
 #[deprecated(note = "use `Savepoint`")]

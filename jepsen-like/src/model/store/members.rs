@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use detcd_api::Error;
-use detcd_api::etcdserverpb::{Member, MemberListResponse, MemberRemoveRequest};
+use detcd_api::etcdserverpb::{Member, MemberListResponse, MemberRemoveRequest, ResponseHeader};
 
-use super::reply::{Answer, any, refuse, reply, same, sorted, when};
+use super::reply::{Answer, any, refuse, reply, same, sorted};
 use super::{Command, Store};
 
 pub(super) const CONF_CHANGE: &str = "ConfChange";
@@ -24,7 +23,7 @@ impl Store {
         Ok(any())
     }
 
-    /// A new voter is listed as one before it has a vote, so only the role of voters is known.
+    /// A new voter starts as a Raft learner, but is listed as a voter. So this checks only the roles of Raft's voters.
     pub(super) fn member_list(&self, command: &Command) -> Answer {
         refuse([self.tables.accounts.needs_user(&command.by)])?;
         let members = self.tables.members.clone();
@@ -32,11 +31,10 @@ impl Store {
             return Ok(any());
         }
         reply(move |given: MemberListResponse| {
-            let ids = sorted(given.members.iter().map(|it| it.id));
-            // As in etcd, the gRPC proxy lists itself instead, with no ids.
-            if ids == [0] && given.header == Some(Default::default()) {
+            if is_from_proxy(given.header.as_ref()) {
                 return Ok(());
             }
+            let ids = sorted(given.members.iter().map(|it| it.id));
             same("the list of members", &Vec::from_iter(members.keys().copied()), &ids)?;
             let demoted = given.members.iter().find(|it| it.is_learner && members[&it.id]);
             same("the voter that is listed as a learner", &None, &demoted.map(|it| it.id))
@@ -44,11 +42,16 @@ impl Store {
     }
 
     pub(super) fn call_about_member(&self, command: &Command) -> Answer {
-        // The other requests have the same number for this field.
+        // All these requests have the id in field 1.
         let MemberRemoveRequest { id } = command.request();
-        let members = &self.tables.members;
-        let is_unknown = !members.is_empty() && !members.contains_key(&id);
-        let needs_root = self.tables.accounts.needs_root(&command.by);
-        refuse([needs_root, when(is_unknown, Error::MemberNotFound)]).map(|()| any())
+        refuse([self.tables.accounts.needs_root(&command.by)])?;
+        let is_known = self.tables.members.is_empty() || self.tables.members.contains_key(&id);
+        // Predicting a refusal here would also accept a wrong refusal of the permission.
+        Ok(Box::new(move |_| is_known.then_some(()).ok_or(format!("there is no member {id}"))))
     }
+}
+
+/// As in etcd, the gRPC proxy answers `MemberList` with its own address and an empty header.
+pub(crate) fn is_from_proxy(header: Option<&ResponseHeader>) -> bool {
+    header == Some(&ResponseHeader::default())
 }

@@ -22,6 +22,7 @@ use prost::Message;
 
 pub use self::accounts::{Accounts, Grant};
 use self::key_requests::blob;
+pub(crate) use self::members::is_from_proxy;
 pub(crate) use self::reply::Answer;
 use self::reply::{any, refuse};
 use super::{Change, State};

@@ -76,7 +76,7 @@ pub(super) struct Ledger {
     /// For each member: when it became leader (true), and when it started or took another role (false).
     roles: BTreeMap<usize, Vec<(Duration, bool)>>,
     elections: Invariants,
-    /// When each invalid election showed. The key is the term of that report, and the broken rule of Raft.
+    /// The time of each election or commit that broke a rule for elections. The key is its term and that rule.
     pub(super) invalid_elections: BTreeMap<(u64, &'static str), Duration>,
     /// Whether a member has received the state of another one.
     pub(super) has_copies: bool,
@@ -207,20 +207,22 @@ impl Ledger {
     fn check_election(&mut self, record: &Record) {
         let Record { member, time, .. } = *record;
         let events = member_events::of(record, &|id| self.members.number(id));
-        let Some(violation) = self.elections.violation_in(&events).cloned() else { return };
-        let (Observation::Role { term, .. } | Observation::Committed { term, .. }) =
-            record.observation
-        else {
-            return;
+        let violation = self.elections.violation_in(&events);
+        let Some(rule) = violation.map(|it| it.guarantee) else { return };
+        let (action, term) = match record.observation {
+            Observation::Role { term, .. } => ("wins", term),
+            Observation::Committed { term, .. } => ("commits an entry of", term),
+            // Other reports only repeat an earlier election or commit.
+            _ => return,
         };
-        let rule = violation.guarantee;
         // Once an invalid election has lost committed entries, later leaders lack them too.
         let is_consequence = rule == "LEADER_COMPLETENESS" && !self.invalid_elections.is_empty();
         self.invalid_elections.entry((term, rule)).or_insert(time);
         // The member has collected the votes or the acknowledgements in its present role.
         let since = self.roles[&member].last().map_or(time, |(since, _)| *since);
         if !is_consequence && !self.was_blind(since, time) {
-            self.findings.add_at(time, "one history", format!("{rule}: {}", violation.message));
+            let message = format!("member {member} {action} term {term}, which breaks {rule}");
+            self.findings.add_at(time, "one history", message);
         }
     }
 
