@@ -102,16 +102,20 @@ pub(crate) fn first_stale(
     })
 }
 
-/// The first start of `member` with empty files after it has applied the publication of its name.
+/// The first start of `member` with empty files after it has applied the publication of its name, and stored an entry.
+/// A follower applies committed entries before its own sync, so a power loss before its first sync empties its log too.
 pub(crate) fn first_empty_start(records: &[Record], member: usize, id: u64) -> Option<Duration> {
-    use Observation::{Applied, SnapshotInstalled, Started};
+    use Observation::{Applied, Durable, SnapshotInstalled, Started};
     let index = |it: &Record| match it.observation {
         Applied { index, .. } | SnapshotInstalled { index, .. } => Some(index),
         _ => None,
     };
     let published = index(records.iter().find(|it| publishes(it, Some(id)))?);
     let own = records.iter().filter(|it| it.member == member);
-    let mut later = own.skip_while(|it| index(it) < published);
+    let stored = own.clone().find(|it| {
+        matches!(it.observation, Durable { index: 1.., .. } | SnapshotInstalled { .. })
+    })?;
+    let mut later = own.skip_while(|it| index(it) < published).filter(|it| it.time > stored.time);
     let start = later.find(|it| matches!(it.observation, Started { applied: 0, last_log: 0, .. }));
     start.map(|it| it.time)
 }
@@ -123,17 +127,20 @@ mod tests {
     use super::*;
     use crate::run::test_records::{applied, record, started};
 
-    /// Member 1 has the id 1. It applies the name of `published`, loses its disk, and starts without a log.
-    fn is_refused(published: u64) -> bool {
+    /// Member 1 has the id 1. It applies the name of `published`, and starts without a log at the time 3.
+    fn is_refused(published: u64, stored_at: u64) -> bool {
         let name = peer::MemberAttributes { id: published, name: "n".into(), ..Default::default() };
         let publication = applied(9, 1, peer::command::Command::MemberAttributes(name));
-        let records = [record(1, publication), record(3, started([0; 3], 0))];
+        let stored = Observation::Durable { index: 9, term: 1, reach: Default::default() };
+        let mut records =
+            [record(1, publication), record(stored_at, stored), record(3, started([0; 3], 0))];
+        records.sort_by_key(|it| it.time);
         first_empty_start(&records, 1, 1).is_some()
     }
 
     #[test]
-    fn only_a_member_without_a_published_name_may_start_without_its_log() {
-        assert!(is_refused(1));
-        assert!(!is_refused(2));
+    fn a_member_may_start_without_its_log_until_it_has_a_name_and_a_durable_entry() {
+        assert!(is_refused(1, 0) && is_refused(1, 2));
+        assert!(!is_refused(2, 2) && !is_refused(1, 4));
     }
 }
