@@ -67,7 +67,7 @@ impl<R: Runtime> AuditLog<R> {
         self.close_within(CLOSE_LIMIT).await;
     }
 
-    /// Writes the records that are queued now, but gives up after `limit`.
+    /// Like [`Self::close`], but gives up after `limit`. A member that still runs may add records until then.
     pub async fn close_within(self, limit: Duration) {
         self.queue.close();
         if !self.writer.end(limit).await {
