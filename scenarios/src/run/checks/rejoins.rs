@@ -102,8 +102,7 @@ pub(crate) fn first_stale(
     })
 }
 
-/// The first start of `member` with empty files after it has applied the publication of its name, and stored an entry.
-/// A follower applies committed entries before its own sync, so a power loss before its first sync empties its log too.
+/// The first start of `member` with an empty log after it has applied the publication of its name.
 pub(crate) fn first_empty_start(records: &[Record], member: usize, id: u64) -> Option<Duration> {
     use Observation::{Applied, Durable, SnapshotInstalled, Started};
     let index = |it: &Record| match it.observation {
@@ -112,35 +111,44 @@ pub(crate) fn first_empty_start(records: &[Record], member: usize, id: u64) -> O
     };
     let published = index(records.iter().find(|it| publishes(it, Some(id)))?);
     let own = records.iter().filter(|it| it.member == member);
-    let stored = own.clone().find(|it| {
-        matches!(it.observation, Durable { index: 1.., .. } | SnapshotInstalled { .. })
-    })?;
-    let mut later = own.skip_while(|it| index(it) < published).filter(|it| it.time > stored.time);
-    let start = later.find(|it| matches!(it.observation, Started { applied: 0, last_log: 0, .. }));
-    start.map(|it| it.time)
+    let first_sync = own
+        .clone()
+        .find(|it| matches!(it.observation, Durable { index: 1.., .. } | SnapshotInstalled { .. }));
+    // A follower applies committed entries before it syncs them. A power loss before its first sync leaves only its vote.
+    let is_loss = |it: &&Record| match it.observation {
+        Started { applied: 0, last_log: 0, vote, .. } => {
+            vote.is_none() || first_sync.is_some_and(|sync| sync.time < it.time)
+        }
+        _ => false,
+    };
+    own.skip_while(|it| index(it) < published).find(is_loss).map(|it| it.time)
 }
 
 #[cfg(test)]
 mod tests {
     use detcd_api::peer;
+    use detcd_node::observer::Vote;
 
     use super::*;
     use crate::run::test_records::{applied, record, started};
 
     /// Member 1 has the id 1. It applies the name of `published`, and starts without a log at the time 3.
-    fn is_refused(published: u64, stored_at: u64) -> bool {
+    fn is_refused(published: u64, stored_at: u64, has_vote: bool) -> bool {
         let name = peer::MemberAttributes { id: published, name: "n".into(), ..Default::default() };
         let publication = applied(9, 1, peer::command::Command::MemberAttributes(name));
         let stored = Observation::Durable { index: 9, term: 1, reach: Default::default() };
-        let mut records =
-            [record(1, publication), record(stored_at, stored), record(3, started([0; 3], 0))];
+        let mut start = started([0; 3], 0);
+        if let Observation::Started { vote, .. } = &mut start {
+            *vote = has_vote.then_some(Vote { term: 1, candidate: 0, committed: false });
+        }
+        let mut records = [record(1, publication), record(stored_at, stored), record(3, start)];
         records.sort_by_key(|it| it.time);
         first_empty_start(&records, 1, 1).is_some()
     }
 
     #[test]
-    fn a_member_may_start_without_its_log_until_it_has_a_name_and_a_durable_entry() {
-        assert!(is_refused(1, 0) && is_refused(1, 2));
-        assert!(!is_refused(2, 2) && !is_refused(1, 4));
+    fn a_member_with_a_name_may_lose_only_entries_that_it_has_not_synced() {
+        assert!(is_refused(1, 0, true) && is_refused(1, 2, true) && is_refused(1, 4, false));
+        assert!(!is_refused(2, 2, false) && !is_refused(1, 4, true));
     }
 }
