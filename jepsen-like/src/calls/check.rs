@@ -400,6 +400,10 @@ pub(super) fn header(call: &Call) -> Option<ResponseHeader> {
 }
 
 fn check_header(timeline: &Timeline, call: &Call) -> Result<(), String> {
+    // Endpoint 0 is the proxy.
+    if call.member != 0 && is_from_proxy(header(call).as_ref()) {
+        return Err("has an empty header".to_owned());
+    }
     // As in etcd, the responses about members have no revision.
     let has_revision = call.method.parent_service().name() != "Cluster";
     let Some(header) = header(call).filter(|_| has_revision) else { return Ok(()) };

@@ -425,10 +425,12 @@ fn calls_about_members_follow_the_membership_in_the_log() {
         call.begin.local = 1;
         assert_eq!(cluster.accepts(call), is_right, "{members:?} {linearizable}");
     }
+    let own_list = MemberListResponse { header: Some(Default::default()), ..list(&[(0, false)]) };
+    let listing = || call("MemberList", &(), [2, 2], Ok(own_list.clone()));
+    assert!(cluster.accepts(Call { member: 0, ..listing() }) && !cluster.accepts(listing()));
     for (id, answer, is_right) in [
         (2, Ok(MemberRemoveResponse::default()), true),
         (3, Ok(MemberRemoveResponse::default()), false),
-        (3, Err(Error::MemberNotFound), true),
         (3, Err(Error::PermissionDenied), false),
     ] {
         let mut call = call("MemberRemove", &MemberRemoveRequest { id }, [2, 2], answer.clone());

@@ -46,7 +46,7 @@ impl Store {
         let MemberRemoveRequest { id } = command.request();
         refuse([self.tables.accounts.needs_root(&command.by)])?;
         let is_known = self.tables.members.is_empty() || self.tables.members.contains_key(&id);
-        // Predicting a refusal here would also accept a wrong refusal of the permission.
+        // If the model predicted a refusal, any error would pass, even a wrong `PermissionDenied`.
         Ok(Box::new(move |_| is_known.then_some(()).ok_or(format!("there is no member {id}"))))
     }
 }
