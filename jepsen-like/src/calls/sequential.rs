@@ -45,7 +45,7 @@ impl Log for OwnLog {
             }
             _ => timeline.store().keys.revision(),
         };
-        // The first list stands for the entry that has founded the cluster.
+        // The server's log is not visible, so the model learns the members from the first `MemberList`.
         if command.method == "MemberList" && timeline.store().tables.members.is_empty() {
             command = Command::conf_change(decode::<MemberListResponse>(response).members);
         }

@@ -23,7 +23,7 @@ impl Store {
         Ok(any())
     }
 
-    /// A new voter starts as a Raft learner, but is listed as a voter. So this checks only the roles of Raft's voters.
+    /// Accepts a learner in either role, because a new voter is a Raft learner until it has caught up.
     pub(super) fn member_list(&self, command: &Command) -> Answer {
         refuse([self.tables.accounts.needs_user(&command.by)])?;
         let members = self.tables.members.clone();
@@ -42,11 +42,12 @@ impl Store {
     }
 
     pub(super) fn call_about_member(&self, command: &Command) -> Answer {
-        // All these requests have the id in field 1.
+        // Each request that names a member has the id in protobuf field 1, so this type decodes them all.
         let MemberRemoveRequest { id } = command.request();
         refuse([self.tables.accounts.needs_root(&command.by)])?;
         let is_known = self.tables.members.is_empty() || self.tables.members.contains_key(&id);
-        // If the model predicted a refusal, any error would pass, even a wrong `PermissionDenied`.
+        // This rejects a success instead of predicting an error. With a predicted error, the checker would accept
+        // any error, even a wrong `PermissionDenied`.
         Ok(Box::new(move |_| is_known.then_some(()).ok_or(format!("there is no member {id}"))))
     }
 }

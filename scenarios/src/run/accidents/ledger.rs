@@ -76,7 +76,7 @@ pub(super) struct Ledger {
     /// For each member: when it became leader (true), and when it started or took another role (false).
     roles: BTreeMap<usize, Vec<(Duration, bool)>>,
     elections: Invariants,
-    /// The time of each election or commit that broke a rule for elections. The key is its term and that rule.
+    /// When election safety or leader completeness was broken, by the term and the name of the rule.
     pub(super) invalid_elections: BTreeMap<(u64, &'static str), Duration>,
     /// Whether a member has received the state of another one.
     pub(super) has_copies: bool,

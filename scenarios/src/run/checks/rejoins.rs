@@ -102,7 +102,7 @@ pub(crate) fn first_stale(
     })
 }
 
-/// The first start of `member` with an empty log after it has applied the publication of its name.
+/// When `member` first started without its log, although it had already applied the entry with its name.
 pub(crate) fn first_empty_start(records: &[Record], member: usize, id: u64) -> Option<Duration> {
     use Observation::{Applied, Durable, SnapshotInstalled, Started};
     let index = |it: &Record| match it.observation {
@@ -114,7 +114,8 @@ pub(crate) fn first_empty_start(records: &[Record], member: usize, id: u64) -> O
     let first_sync = own
         .clone()
         .find(|it| matches!(it.observation, Durable { index: 1.., .. } | SnapshotInstalled { .. }));
-    // A follower applies committed entries before it syncs them. A power loss before its first sync leaves only its vote.
+    // A follower may apply entries before it syncs them. So an empty log is legal after a power loss before the
+    // first sync, but the vote must survive.
     let is_loss = |it: &&Record| match it.observation {
         Started { applied: 0, last_log: 0, vote, .. } => {
             vote.is_none() || first_sync.is_some_and(|sync| sync.time < it.time)

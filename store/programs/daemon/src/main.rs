@@ -61,7 +61,7 @@ static ALLOCATOR: detcd_allocator::MiMalloc = detcd_allocator::MiMalloc;
 
 type Running = (daemon::Member, Guard);
 
-/// How long an exit without an orderly stop waits for the audit log. A broken disk must not keep a failed member up.
+/// How long a failed or interrupted member waits for its audit log. It is short, because the disk may be broken.
 const ABORT_LIMIT: Duration = Duration::from_secs(1);
 
 /// Why the process ends without an error.
