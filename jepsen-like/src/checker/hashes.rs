@@ -29,33 +29,3 @@ pub fn check(history: &History) -> Verdict {
     }
     findings.verdict()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::history::MaintenanceLine;
-
-    fn told(hashes: &[(MemberId, i64, i64, u32)]) -> Verdict {
-        let line = |(time, (member, compacted, revision, hash)): (usize, &(_, _, _, _))| {
-            let (member, compacted, revision, hash) = (*member, *compacted, *revision, *hash);
-            let record = MaintenanceRecord::Hash { revision, compacted, hash };
-            let time = time as Micros;
-            Event::Upkeep(MaintenanceLine { time, called: time, member, record })
-        };
-        check(&History::from(hashes.iter().enumerate().map(line).collect::<Vec<_>>()))
-    }
-
-    #[test]
-    fn hashes_of_the_same_revision_range_must_match() {
-        assert_eq!(
-            told(&[(1, -1, 9, 5), (2, -1, 9, 5), (1, 4, 9, 6), (3, -1, 8, 7)]),
-            Verdict::Pass
-        );
-        let verdict = told(&[(1, 4, 9, 6), (2, -1, 9, 5), (3, 4, 9, 7)]);
-        let violation = verdict.violation().expect("the hashes of one revision differ");
-        assert_eq!(violation.guarantee, "SAME_HASH");
-        for part in ["member 1", "member 3", "revision 9", "00000006", "00000007"] {
-            assert!(violation.message.contains(part), "{}", violation.message);
-        }
-    }
-}

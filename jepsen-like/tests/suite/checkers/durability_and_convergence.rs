@@ -4,7 +4,9 @@ use jepsen_like::checker::{Minimum, Options, Verdict, check};
 use jepsen_like::history::{Applied, Event, History};
 use jepsen_like::observation::{Fact, Observation};
 
-use crate::checkers::support::builder::{HistoryBuilder, done, found, get, kv, put};
+use crate::checkers::support::builder::{
+    HistoryBuilder, done, first_value, get, put, second_value,
+};
 
 fn begin() -> HistoryBuilder {
     HistoryBuilder::two_puts().healed()
@@ -16,18 +18,18 @@ fn tap(member: u64, index: u64, revision: i64, digest: u64) -> Event {
 
 #[test]
 fn acknowledged_writes_are_there_at_the_end() {
-    begin().ok(get("k"), found(3, vec![kv("k", "2", [3, 2, 2])])).is_legal();
+    begin().ok(get("k"), second_value(3)).is_legal();
     begin().event(tap(1, 7, 3, 0)).is_legal();
 }
 
 #[test]
 fn an_acknowledged_write_that_no_read_finds_is_lost() {
-    begin().ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 1])])).breaks(
+    begin().ok(get("k"), first_value(2)).breaks(
         "durability",
         "LOST",
         &["put(k=2) by operation 2", "acknowledged with revision 3", "found only revision 2"],
     );
-    begin().ok(get("k"), found(3, vec![kv("k", "1", [2, 2, 1])])).breaks(
+    begin().ok(get("k"), first_value(3)).breaks(
         "durability",
         "LOST",
         &["get(k)", "differs from what was acknowledged", "k=2"],
@@ -67,13 +69,15 @@ fn a_revision_that_goes_back_is_reported() {
     );
 }
 
+/// Member 2 is one entry behind, 30 seconds after the faults have ended.
+fn behind() -> HistoryBuilder {
+    begin().event(tap(1, 7, 3, 5)).event(tap(2, 6, 3, 4)).wait(30_000_000)
+}
+
 #[test]
 fn members_that_stay_behind_after_healing_are_reported() {
-    let mut told = begin().event(tap(1, 7, 3, 5)).event(tap(2, 6, 3, 4)).wait(30_000_000);
-    let time = told.tick();
-    let fact = Fact::Voted { term: 1, candidate: 1 };
-    let late = Event::Observed(Observation { time, member: 1, fact });
-    let told = told.event(late);
+    let told = behind().observed(Fact::Voted { term: 1, candidate: 1 });
+    let time = told.history.events.last().unwrap().time();
     told.clone().breaks(
         "convergence",
         "SAME_END",
@@ -111,12 +115,10 @@ pub(crate) fn lost() -> HistoryBuilder {
 
 /// For each convergence guarantee, a history that violates it.
 pub(crate) fn diverged() -> Vec<(&'static str, HistoryBuilder)> {
-    let behind = begin().event(tap(1, 7, 3, 5)).event(tap(2, 6, 3, 4)).wait(30_000_000);
-    let behind = behind.ok(get("k"), found(3, vec![kv("k", "2", [3, 2, 2])]));
     let back = begin().event(tap(1, 7, 3, 5)).event(tap(1, 8, 2, 6)).event(tap(1, 9, 3, 7));
     vec![
         ("SAME_STATE", begin().event(tap(1, 7, 3, 5)).event(tap(2, 7, 3, 6))),
         ("MONOTONIC_REVISION", back),
-        ("SAME_END", behind),
+        ("SAME_END", behind().ok(get("k"), second_value(3))),
     ]
 }

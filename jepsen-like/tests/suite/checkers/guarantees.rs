@@ -5,7 +5,7 @@ use jepsen_like::checker::linearizability::{EtcdModel, check as search};
 use jepsen_like::checker::{GUARANTEES, Options, Violation, check};
 use jepsen_like::history::History;
 
-use crate::checkers::support::builder::{HistoryBuilder, found, get, kv};
+use crate::checkers::support::builder::{HistoryBuilder, first_value, get};
 use crate::checkers::{
     audit, consensus, durability_and_convergence, election, lease, local_state, lock,
     maintenance_and_access, membership, serializable_reads, strict_serializability, watch,
@@ -34,7 +34,7 @@ fn falsified() -> Vec<Falsified> {
     let of = |checker, rows: Vec<(&'static str, History)>| {
         rows.into_iter().map(move |(guarantee, history)| Falsified { checker, guarantee, history })
     };
-    let stale = HistoryBuilder::two_puts().ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 1])]));
+    let stale = HistoryBuilder::two_puts().ok(get("k"), first_value(2));
     let all = of("strict_serializability", examples(strict_serializability::falsified()))
         .chain(of("strict_serializability", vec![("LEASE_KEYS", lease::lease_keys())]))
         .chain(of("serializable_read", examples(serializable_reads::falsified())))

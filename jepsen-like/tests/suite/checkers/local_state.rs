@@ -4,7 +4,9 @@ use jepsen_like::checker::Verdict;
 use jepsen_like::history::{Applied, Event, MaintenanceRecord, RangeRequest, RefusalKind, Request};
 use jepsen_like::observation::Fact;
 
-use crate::checkers::support::builder::{HistoryBuilder, compact, compacted, done, found, kv, put};
+use crate::checkers::support::builder::{
+    HistoryBuilder, compact, compacted, done, first_value, kv, put,
+};
 
 fn applied(mut example: HistoryBuilder, revision: i64) -> HistoryBuilder {
     let (time, index) = (example.tick(), revision.unsigned_abs());
@@ -48,10 +50,8 @@ fn a_new_member_may_answer_at_the_address_of_a_stopped_one() {
 #[test]
 fn a_local_read_must_respect_the_compaction_of_its_member_until_a_restart() {
     let compacted = || written(first_write(), "2", 3).ok(compact(3), compacted(3));
-    let read = |example: HistoryBuilder| {
-        let report = example.ok(local_read(2), found(3, vec![kv("k", "1", [2, 2, 1])])).check();
-        report.verdict("local_state").unwrap().violation().map(|violation| violation.guarantee)
-    };
+    let read =
+        |example: HistoryBuilder| example.ok(local_read(2), first_value(3)).broken("local_state");
     assert_eq!(read(compacted()), Some("LOCAL_READ"));
     assert_eq!(read(applied(compacted().observed(Fact::Stopped), 3)), None);
 }

@@ -4,7 +4,9 @@
 use jepsen_like::history::{Applied, Event, Request, Response};
 use jepsen_like::observation::{Fact, LogId, Observation};
 
-use crate::checkers::support::builder::{HistoryBuilder, done, found, kv, local_get, put};
+use crate::checkers::support::builder::{
+    HistoryBuilder, done, first_value, local_get, put, second_value,
+};
 
 const CHECKER: &str = "serializable_read";
 
@@ -14,14 +16,6 @@ fn begin() -> HistoryBuilder {
         .event(Event::Observed(Observation { time: 0, member: 1, fact }))
         .ok(put("k", "1"), done(2))
         .ok(put("k", "2"), done(3))
-}
-
-fn old() -> Response {
-    found(2, vec![kv("k", "1", [2, 2, 1])])
-}
-
-fn new() -> Response {
-    found(3, vec![kv("k", "2", [3, 2, 2])])
 }
 
 /// Adds one read per answer, all by the same client.
@@ -41,23 +35,24 @@ fn by_one_client(
 
 #[test]
 fn an_old_state_is_legal() {
-    begin().ok(local_get("k"), old()).is_legal();
-    by_one_client(begin(), [old(), new()]).is_legal();
+    begin().ok(local_get("k"), first_value(2)).is_legal();
+    by_one_client(begin(), [first_value(2), second_value(3)]).is_legal();
 }
 
 #[test]
 fn a_session_may_go_back_after_a_restart() {
     let fact = Fact::Started { term: 0, vote: None, last_log: LogId::default(), applied: 0 };
-    let restarted = by_one_client(begin(), [new()]).observed(fact);
-    by_one_client(restarted, [old()]).is_legal();
+    let restarted = by_one_client(begin(), [second_value(3)]).observed(fact);
+    by_one_client(restarted, [first_value(2)]).is_legal();
 }
 
 #[test]
 fn a_state_before_its_writer_was_called_is_ahead() {
-    HistoryBuilder::default()
-        .ok(local_get("k"), found(2, vec![kv("k", "1", [2, 2, 1])]))
-        .ok(put("k", "1"), done(2))
-        .breaks(CHECKER, "AHEAD", &["shows revision 2", "at most 1"]);
+    HistoryBuilder::default().ok(local_get("k"), first_value(2)).ok(put("k", "1"), done(2)).breaks(
+        CHECKER,
+        "AHEAD",
+        &["shows revision 2", "at most 1"],
+    );
 }
 
 /// A history in which a read returns a revision that its member has not applied yet.
@@ -67,7 +62,7 @@ fn before_it_was_applied() -> HistoryBuilder {
     };
     // The second write has no response, because a member must not acknowledge a write before it has applied it.
     let first = HistoryBuilder::default().ok(put("k", "1"), done(2)).event(tap(2, 1, 2));
-    let mut told = first.unknown(put("k", "2")).ok(local_get("k"), new());
+    let mut told = first.unknown(put("k", "2")).ok(local_get("k"), second_value(3));
     let late = told.tick() + 5;
     told.event(tap(late, 2, 3))
 }
@@ -78,15 +73,15 @@ fn a_serializable_read_at_an_old_revision_must_match_that_revision() {
     if let Request::Range(range) = &mut request {
         range.revision = 2;
     }
-    begin().ok(request.clone(), found(3, vec![kv("k", "1", [2, 2, 1])])).is_legal();
-    begin().ok(request, new()).breaks(CHECKER, "STATE", &["k=1"]);
+    begin().ok(request.clone(), first_value(3)).is_legal();
+    begin().ok(request, second_value(3)).breaks(CHECKER, "STATE", &["k=1"]);
 }
 
 /// For each guarantee, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, HistoryBuilder)> {
     vec![
-        ("STATE", begin().ok(local_get("k"), found(2, vec![kv("k", "2", [3, 2, 2])]))),
+        ("STATE", begin().ok(local_get("k"), second_value(2))),
         ("AHEAD", before_it_was_applied()),
-        ("BACKWARDS", by_one_client(begin(), [new(), old()])),
+        ("BACKWARDS", by_one_client(begin(), [second_value(3), first_value(2)])),
     ]
 }

@@ -1,8 +1,8 @@
 //! Tests that the checker finds violations of strict serializability, and accepts similar legal histories.
 
 use crate::checkers::support::builder::{
-    HistoryBuilder, compact, compacted, delete, delete_from, deleted, done, found, get, get_all,
-    get_at, kv, put, put_event, txn, txn_done,
+    HistoryBuilder, compact, compacted, delete, delete_from, deleted, done, first_value, found,
+    get, get_all, get_at, kv, put, put_event, second_value, txn, txn_done,
 };
 use jepsen_like::history::{
     Applied, Compare, CompareResult, CompareTarget, Event, PutRequest, Refusal, RefusalKind,
@@ -22,12 +22,12 @@ fn first_put() -> HistoryBuilder {
 #[test]
 fn a_read_of_the_newest_write_is_legal() {
     first_put()
-        .ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 1])]))
+        .ok(get("k"), first_value(2))
         .ok(delete("k"), deleted(3, 1))
         .ok(delete("k"), deleted(3, 0))
         .ok(get("k"), found(3, vec![]))
         .ok(put("k", "2"), done(4))
-        .ok(get_at("k", 2), found(4, vec![kv("k", "1", [2, 2, 1])]))
+        .ok(get_at("k", 2), first_value(4))
         .is_legal();
 }
 
@@ -37,7 +37,7 @@ fn a_read_older_than_a_concurrent_write_is_legal() {
     let write = told.call(put("k", "2"));
     let read = told.call(get("k"));
     told.answer(write, done(3));
-    told.answer(read, found(2, vec![kv("k", "1", [2, 2, 1])]));
+    told.answer(read, first_value(2));
     told.is_legal();
 }
 
@@ -52,29 +52,21 @@ fn a_read_older_than_what_a_watch_had_shown_is_stale() {
 }
 
 #[test]
-fn a_revision_without_a_writer_is_a_phantom() {
-    first_put().ok(get("k"), found(3, vec![kv("k", "1", [2, 2, 1])])).breaks(
-        CHECKER,
-        "PHANTOM",
-        &["revision 3", "no writer"],
-    );
-}
-
-#[test]
-fn a_value_that_nobody_wrote_is_a_phantom() {
-    example()
-        .unknown(put("k", "1"))
-        .ok(get("k"), found(2, vec![kv("k", "ghost", [2, 2, 1])]))
-        .breaks(CHECKER, "PHANTOM", &["k=ghost", "no operation wrote that value"]);
-}
-
-#[test]
-fn a_refused_write_that_is_found_is_a_phantom() {
-    example()
-        .fail(put("k", "1"), RefusalKind::NotServed)
-        .unknown(put("k", "2"))
-        .ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 1])]))
-        .breaks(CHECKER, "PHANTOM", &["put(k=1)", "refused", "took effect at revision 2"]);
+fn a_revision_or_value_that_no_write_explains_is_a_phantom() {
+    let ghost = found(2, vec![kv("k", "ghost", [2, 2, 1])]);
+    let unwritten = example().unknown(put("k", "1")).ok(get("k"), ghost);
+    let refused = example().fail(put("k", "1"), RefusalKind::NotServed).unknown(put("k", "2"));
+    let refused_but_found = refused.ok(get("k"), first_value(2));
+    // An unknown write cannot explain a revision that was seen before its call.
+    let called_too_late = example().ok(put("k", "1"), done(3)).unknown(put("j", "2"));
+    for (told, words) in [
+        (first_put().ok(get("k"), first_value(3)), &["revision 3", "no writer"][..]),
+        (unwritten, &["k=ghost", "no operation wrote that value"]),
+        (refused_but_found, &["put(k=1)", "refused", "took effect at revision 2"]),
+        (called_too_late, &["revision 2", "no operation explains it"]),
+    ] {
+        told.breaks(CHECKER, "PHANTOM", words);
+    }
 }
 
 #[test]
@@ -96,7 +88,7 @@ fn an_unknown_write_may_land_at_any_later_time() {
     example()
         .unknown(put("k", "late"))
         .ok(put("k", "1"), done(2))
-        .ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 1])]))
+        .ok(get("k"), first_value(2))
         .ok(get("k"), found(3, vec![kv("k", "late", [3, 2, 2])]))
         .is_legal();
 }
@@ -106,7 +98,7 @@ fn an_unknown_write_may_never_land() {
     example()
         .unknown(put("k", "never"))
         .ok(put("k", "1"), done(2))
-        .ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 1])]))
+        .ok(get("k"), first_value(2))
         .is_legal();
 }
 
@@ -117,15 +109,6 @@ fn an_acknowledged_write_that_lands_again_is_a_duplicate() {
         .ok(put("k", "1"), done(2))
         .ok(get("k"), found(3, vec![kv("k", "1", [3, 2, 2])]))
         .breaks(CHECKER, "DUPLICATE_APPLY", &["put(k=1)", "revisions 2 and 3"]);
-}
-
-#[test]
-fn an_unknown_write_cannot_explain_a_revision_seen_before_its_call() {
-    example().ok(put("k", "1"), done(3)).unknown(put("j", "2")).breaks(
-        CHECKER,
-        "PHANTOM",
-        &["revision 2", "no operation explains it"],
-    );
 }
 
 #[test]
@@ -156,12 +139,15 @@ fn answers_that_no_candidate_explains_are_reported() {
 }
 
 #[test]
-fn a_wrong_field_of_an_answer_is_reported() {
-    first_put().ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 2])])).breaks(
-        CHECKER,
-        "ANSWER",
-        &["kvs should be", "version 1", "version 2"],
-    );
+fn an_answer_with_a_wrong_field_or_of_another_kind_is_reported() {
+    let wrong_version = found(2, vec![kv("k", "1", [2, 2, 2])]);
+    for (told, words) in [
+        (first_put().ok(get("k"), wrong_version), &["kvs should be", "version 1", "version 2"][..]),
+        (example().ok(get("k"), done(2)), &["another kind"]),
+        (example().ok(get_all(), deleted(1, 0)), &["another kind"]),
+    ] {
+        told.breaks(CHECKER, "ANSWER", words);
+    }
 }
 
 fn cas(key: &str, modified: i64, value: &str) -> Request {
@@ -182,8 +168,7 @@ fn cas(key: &str, modified: i64, value: &str) -> Request {
 #[test]
 fn a_lost_update_is_reported() {
     let begin = || first_put().ok(cas("k", 2, "2"), txn_done(3, true, vec![done(3)]));
-    let newest = found(3, vec![kv("k", "2", [3, 2, 2])]);
-    begin().ok(cas("k", 2, "3"), txn_done(3, false, vec![newest])).is_legal();
+    begin().ok(cas("k", 2, "3"), txn_done(3, false, vec![second_value(3)])).is_legal();
     begin().ok(cas("k", 2, "3"), txn_done(4, true, vec![done(4)])).breaks(
         CHECKER,
         "ANSWER",
@@ -196,11 +181,11 @@ fn a_compaction_forbids_older_reads_once_it_is_acknowledged() {
     let begin = || HistoryBuilder::two_puts().ok(compact(3), compacted(3));
     begin()
         .fail(get_at("k", 2), RefusalKind::Compacted)
-        .ok(get_at("k", 3), found(3, vec![kv("k", "2", [3, 2, 2])]))
+        .ok(get_at("k", 3), second_value(3))
         .fail(compact(3), RefusalKind::Compacted)
         .fail(compact(4), RefusalKind::FutureRevision)
         .is_legal();
-    begin().ok(get_at("k", 2), found(3, vec![kv("k", "1", [2, 2, 1])])).breaks(
+    begin().ok(get_at("k", 2), first_value(3)).breaks(
         CHECKER,
         "COMPACTED_READ",
         &["read revision 2", "revision 3 had been compacted"],
@@ -304,12 +289,6 @@ fn keys_may_vanish_with_their_lease() {
 }
 
 #[test]
-fn an_answer_of_another_kind_is_reported() {
-    example().ok(get("k"), done(2)).breaks(CHECKER, "ANSWER", &["another kind"]);
-    example().ok(get_all(), deleted(1, 0)).breaks(CHECKER, "ANSWER", &["another kind"]);
-}
-
-#[test]
 fn an_answer_to_an_invalid_request_is_reported() {
     example().ok(put("", "1"), done(2)).breaks(CHECKER, "REFUSAL", &["key is not provided"]);
 }
@@ -317,7 +296,6 @@ fn an_answer_to_an_invalid_request_is_reported() {
 /// For each guarantee, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, HistoryBuilder)> {
     let begin = HistoryBuilder::two_puts;
-    let one = || vec![kv("k", "1", [2, 2, 1])];
     let mut answered_twice = begin();
     answered_twice.answer(2, done(3));
     let goes_back = example().ok(put("k", "1"), done(3)).ok(put("k", "2"), done(2));
@@ -325,20 +303,17 @@ pub(crate) fn falsified() -> Vec<(&'static str, HistoryBuilder)> {
     vec![
         ("WELL_FORMED", answered_twice),
         ("UNIQUE", example().ok(put("a", "1"), done(2)).ok(put("b", "2"), done(2))),
-        ("PHANTOM", begin().ok(get("k"), found(4, one()))),
+        ("PHANTOM", begin().ok(get("k"), first_value(4))),
         (
             "DUPLICATE_APPLY",
             twice()
-                .ok(get("k"), found(2, one()))
+                .ok(get("k"), first_value(2))
                 .ok(get("k"), found(3, vec![kv("k", "1", [3, 2, 2])])),
         ),
-        ("STALE_READ", begin().ok(get("k"), found(2, one()))),
+        ("STALE_READ", begin().ok(get("k"), first_value(2))),
         ("REAL_TIME", goes_back),
-        ("ANSWER", begin().ok(get("k"), found(3, one()))),
+        ("ANSWER", begin().ok(get("k"), first_value(3))),
         ("REFUSAL", begin().fail(get_at("k", 2), RefusalKind::FutureRevision)),
-        (
-            "COMPACTED_READ",
-            begin().ok(compact(3), compacted(3)).ok(get_at("k", 2), found(3, one())),
-        ),
+        ("COMPACTED_READ", begin().ok(compact(3), compacted(3)).ok(get_at("k", 2), first_value(3))),
     ]
 }

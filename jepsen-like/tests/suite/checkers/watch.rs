@@ -74,13 +74,29 @@ fn a_resume_that_steps_over_an_event_is_reported() {
 }
 
 #[test]
-fn an_event_again_after_a_resume_is_not_unique() {
-    begin()
-        .events(1, 5, vec![a2(), b3()])
-        .watch(1, broken())
-        .watch(1, resumed(4))
-        .events(1, 5, vec![b3(), a4()])
-        .breaks(CHECKER, "UNIQUE", &["b at revision 3 twice"]);
+fn a_wrong_delivery_is_reported_with_its_event_or_revision() {
+    let events = |events| begin().events(1, 5, events);
+    let interrupted = events(vec![a2(), b3()]).watch(1, broken()).watch(1, resumed(4));
+    let caught_up = events(vec![a2(), b3(), a4(), a5()]).watch(1, progress(5));
+    let header_below_events = begin().events(1, 1, vec![a2()]);
+    let never_committed = put_event(kv("c", "9", [3, 3, 1]));
+    let ahead = HistoryBuilder::default().watch_all(1, 0, 1).watch(1, progress(2));
+    let unconfirmed = HistoryBuilder::default().ok(put("a", "1"), done(2));
+    let unrequested_prev_kv = KvEvent { prev_kv: Some(kv("a", "1", [2, 2, 1])), ..a4() };
+    for (told, guarantee, words) in [
+        (interrupted.events(1, 5, vec![b3(), a4()]), "UNIQUE", &["b at revision 3 twice"][..]),
+        (caught_up.watch(1, progress(4)), "BOOKMARKABLE", &["from revision 5 to 4"]),
+        (header_below_events, "BOOKMARKABLE", &["revision 2 under a header of revision 1"]),
+        (events(vec![delete_event("a", 2)]), "FIELDS", &["got Delete", "was Put"]),
+        (apart(begin()), "FIELDS", &["watch 2", "a=other", "a=1"]),
+        (events(vec![a2(), never_committed]), "PHANTOM", &["c at revision 3", "nothing committed"]),
+        (ahead.ok(put("a", "1"), done(2)), "PHANTOM", &["told of revision 2", "at most 1"]),
+        (unconfirmed.events(1, 2, vec![a2()]), "CREATED_FIRST", &["before the confirmation"]),
+        (events(vec![a2(), b3(), unrequested_prev_kv]), "PREV_KV", &["was nothing"]),
+        (both().events(1, 2, vec![b2()]), "RELIABLE", &["a at revision 2 is missing"]),
+    ] {
+        told.breaks(CHECKER, guarantee, words);
+    }
 }
 
 #[test]
@@ -95,60 +111,6 @@ fn an_event_that_is_filtered_out_is_reported() {
         CHECKER,
         "FILTER",
         &["Put of b at revision 3"],
-    );
-}
-
-#[test]
-fn progress_that_goes_back_violates_bookmarkable() {
-    begin()
-        .events(1, 5, vec![a2(), b3(), a4(), a5()])
-        .watch(1, progress(5))
-        .watch(1, progress(4))
-        .breaks(CHECKER, "BOOKMARKABLE", &["from revision 5 to 4"]);
-}
-
-#[test]
-fn a_header_below_its_events_violates_bookmarkable() {
-    begin().events(1, 1, vec![a2()]).breaks(
-        CHECKER,
-        "BOOKMARKABLE",
-        &["revision 2 under a header of revision 1"],
-    );
-}
-
-#[test]
-fn a_wrong_field_is_reported() {
-    begin().events(1, 5, vec![delete_event("a", 2)]).breaks(
-        CHECKER,
-        "FIELDS",
-        &["got Delete", "was Put"],
-    );
-}
-
-#[test]
-fn an_event_that_was_never_committed_is_a_phantom() {
-    begin().events(1, 5, vec![a2(), put_event(kv("c", "9", [3, 3, 1]))]).breaks(
-        CHECKER,
-        "PHANTOM",
-        &["c at revision 3", "nothing committed"],
-    );
-}
-
-#[test]
-fn a_revision_before_its_writer_was_called_is_a_phantom() {
-    HistoryBuilder::default()
-        .watch_all(1, 0, 1)
-        .watch(1, progress(2))
-        .ok(put("a", "1"), done(2))
-        .breaks(CHECKER, "PHANTOM", &["told of revision 2", "at most 1"]);
-}
-
-#[test]
-fn events_before_the_confirmation_are_reported() {
-    HistoryBuilder::default().ok(put("a", "1"), done(2)).events(1, 2, vec![a2()]).breaks(
-        CHECKER,
-        "CREATED_FIRST",
-        &["before the confirmation"],
     );
 }
 
@@ -170,12 +132,6 @@ fn prev_kv_must_match_the_previous_state() {
         &["a at revision 4", "a=3 (mod 4", "which was a=1 (mod 2"],
     );
     with_prev_kv(None).breaks(CHECKER, "PREV_KV", &["has nothing as the key before it"]);
-}
-
-#[test]
-fn an_unrequested_prev_kv_is_a_violation() {
-    let event = KvEvent { prev_kv: Some(kv("a", "1", [2, 2, 1])), ..a4() };
-    begin().events(1, 5, vec![a2(), b3(), event]).breaks(CHECKER, "PREV_KV", &["was nothing"]);
 }
 
 #[test]
@@ -232,11 +188,6 @@ fn a_revision_in_one_answer_or_its_parts_is_legal() {
 }
 
 #[test]
-fn a_revision_without_one_of_its_events_is_unreliable() {
-    both().events(1, 2, vec![b2()]).breaks(CHECKER, "RELIABLE", &["a at revision 2 is missing"]);
-}
-
-#[test]
 fn events_older_than_the_grace_period_must_be_delivered() {
     let told = begin().events(1, 5, vec![a2(), b3()]).healed();
     let later = |told: HistoryBuilder| told.wait(30_000_000).ok(put("z", "9"), done(6));
@@ -248,11 +199,6 @@ fn events_older_than_the_grace_period_must_be_delivered() {
 fn apart(told: HistoryBuilder) -> HistoryBuilder {
     let other = put_event(kv("a", "other", [2, 2, 1]));
     told.watch_all(2, 2, 5).events(1, 5, vec![a2()]).events(2, 5, vec![other])
-}
-
-#[test]
-fn watches_agree_on_the_same_change() {
-    apart(begin()).breaks(CHECKER, "FIELDS", &["watch 2", "a=other", "a=1"]);
 }
 
 /// A history in which one transaction, at revision 2, puts `a` and then deletes all keys.

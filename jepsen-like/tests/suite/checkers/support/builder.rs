@@ -111,6 +111,16 @@ pub fn found(revision: i64, kvs: Vec<KeyValue>) -> Response {
     Response::Range(RangeResponse { header: header(revision), kvs, more: false, count })
 }
 
+/// The response to a read that finds `k=1`, the first write of [`HistoryBuilder::two_puts`].
+pub fn first_value(revision: i64) -> Response {
+    found(revision, vec![kv("k", "1", [2, 2, 1])])
+}
+
+/// The response to a read that finds `k=2`, the second write of [`HistoryBuilder::two_puts`].
+pub fn second_value(revision: i64) -> Response {
+    found(revision, vec![kv("k", "2", [3, 2, 2])])
+}
+
 pub fn kv(key: &str, value: &str, [modified, created, version]: [i64; 3]) -> KeyValue {
     KeyValue {
         key: key.into(),
@@ -230,6 +240,13 @@ impl HistoryBuilder {
         check(&self.history, &Options::default())
     }
 
+    /// The guarantee whose violation `checker` reports, if any.
+    pub fn broken(&self, checker: &str) -> Option<&'static str> {
+        let report = self.check();
+        let verdict = report.verdict(checker).expect("the checker exists");
+        verdict.violation().map(|violation| violation.guarantee)
+    }
+
     /// Asserts that no checker finds a violation.
     #[track_caller]
     pub fn is_legal(&self) {
@@ -244,7 +261,7 @@ impl HistoryBuilder {
         let report = self.check();
         let verdict = report.verdict(checker);
         let violation = verdict.and_then(|verdict| verdict.violation());
-        let violation = violation.unwrap_or_else(|| panic!("{checker} says {verdict:?}"));
+        let violation = violation.unwrap_or_else(|| panic!("{checker}, {words:?}: {verdict:?}"));
         assert_eq!(violation.guarantee, guarantee, "{violation}");
         for word in words {
             assert!(violation.message.contains(word), "{word:?} is not in: {violation}");
