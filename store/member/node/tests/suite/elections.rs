@@ -21,17 +21,15 @@ fn s58_a_single_member_serves_within_half_a_second_and_sooner_after_a_restart() 
 
 #[test]
 fn k11_a_member_that_reconnects_causes_no_election() {
-    for seed in 0..5 {
-        operate(seed, defaults(3, |_| {}), async |op| {
-            op.ready().await;
-            let elections = op.observed().elections();
-            op.isolate(2);
-            wait(10_000).await;
-            op.heal_all();
-            wait(20_000).await;
-            assert_eq!((op.leader(), op.observed().elections()), (Some(1), elections));
-        });
-    }
+    operate_each(0..5, defaults(3, |_| {}), async |op, _| {
+        op.ready().await;
+        let elections = op.observed().elections();
+        op.isolate(2);
+        wait(10_000).await;
+        op.heal_all();
+        wait(20_000).await;
+        assert_eq!((op.leader(), op.observed().elections()), (Some(1), elections));
+    });
 }
 
 #[test]

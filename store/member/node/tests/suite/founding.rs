@@ -10,7 +10,7 @@ use sim::cluster::Record;
 
 use crate::operator::*;
 
-const LOST_DATA: &str = "has already been bootstrapped";
+pub(crate) const LOST_DATA: &str = "has already been bootstrapped";
 
 async fn assert_no_files(op: &Operator, members: [usize; 2]) {
     wait(2_000).await;
@@ -77,25 +77,23 @@ fn votes(op: &Operator) -> BTreeMap<(usize, u64), u64> {
 
 #[test]
 fn a_founder_that_loses_its_disk_in_the_first_election_does_not_vote_or_lead_twice() {
-    for seed in 0..80 {
-        operate(seed, defaults(3, |_| {}), async move |op| {
-            wait(300 + 20 * seed).await;
-            let mut given = votes(op).into_iter().map(|((member, _), it)| (member, it));
-            let wiped = given.find(|(member, it)| (op.id(*member) == *it) == (seed % 2 == 0));
-            let wiped = wiped.map_or(1, |(member, _)| member);
-            op.allow_failure(wiped);
-            op.lose_disk(wiped);
-            op.restart(wiped);
-            wait(20).await;
-            // The next election then needs the wiped member's vote.
-            let leader = op.leader().filter(|leader| *leader != wiped);
-            leader.inspect(|leader| op.power_loss(*leader));
-            wait(4_000).await;
-            leader.inspect(|leader| op.restart(*leader));
-            wait(10_000).await;
-            assert!(!votes(op).is_empty() && op.observed().elections() > 0, "seed {seed}");
-        });
-    }
+    operate_each(0..80, defaults(3, |_| {}), async |op, seed| {
+        wait(300 + 20 * seed).await;
+        let mut given = votes(op).into_iter().map(|((member, _), it)| (member, it));
+        let wiped = given.find(|(member, it)| (op.id(*member) == *it) == (seed % 2 == 0));
+        let wiped = wiped.map_or(1, |(member, _)| member);
+        op.allow_failure(wiped);
+        op.lose_disk(wiped);
+        op.restart(wiped);
+        wait(20).await;
+        // The next election then needs the wiped member's vote.
+        let leader = op.leader().filter(|leader| *leader != wiped);
+        leader.inspect(|leader| op.power_loss(*leader));
+        wait(4_000).await;
+        leader.inspect(|leader| op.restart(*leader));
+        wait(10_000).await;
+        assert!(!votes(op).is_empty() && op.observed().elections() > 0, "seed {seed}");
+    });
 }
 
 /// A founder must not vote in a term that the others have reached before its start.

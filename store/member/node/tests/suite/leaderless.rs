@@ -130,15 +130,13 @@ fn a_follower_that_is_cut_off_together_with_the_leader_reports_no_leader() {
 
 #[test]
 fn plain_requests_survive_a_slow_election() {
-    for seed in 0..6 {
-        operate(seed, defaults(3, |_| {}), async move |op| {
-            tear_apart(op).await;
-            let api = op.api(seed as usize % 3 + 1).await;
-            let healing = async {
-                wait(3_000).await;
-                op.heal_all();
-            };
-            join3(put(&api, "k", 0), api.kv().range(RangeRequest::all()), healing).await.1.unwrap();
-        });
-    }
+    operate_each(0..6, defaults(3, |_| {}), async |op, seed| {
+        tear_apart(op).await;
+        let api = op.api(seed as usize % 3 + 1).await;
+        let healing = async {
+            wait(3_000).await;
+            op.heal_all();
+        };
+        join3(put(&api, "k", 0), api.kv().range(RangeRequest::all()), healing).await.1.unwrap();
+    });
 }

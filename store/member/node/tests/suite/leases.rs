@@ -24,33 +24,31 @@ async fn leased_keys(api: &Api) -> i64 {
 
 #[test]
 fn a_lease_survives_leader_changes_and_expires_after_renewals_stop() {
-    for seed in 0..6 {
-        operate(seed, defaults(3, |_| {}), async |op| {
-            grant_with_key(&op.ready().await, 7).await;
-            for round in 0..8 {
-                let leader = op.leader().unwrap();
-                match round % 3 {
-                    0 => {}
-                    1 => op.power_loss(leader),
-                    _ => op.isolate(leader),
-                }
-                op.await_service(leader % 3 + 1).await;
-                for _ in 0..4 {
-                    renew(&op.api(leader % 3 + 1).await, 7).await;
-                    wait(2_000).await;
-                }
-                op.restart_all();
-                wait(500).await;
+    operate_each(0..6, defaults(3, |_| {}), async |op, _| {
+        grant_with_key(&op.ready().await, 7).await;
+        for round in 0..8 {
+            let leader = op.leader().unwrap();
+            match round % 3 {
+                0 => {}
+                1 => op.power_loss(leader),
+                _ => op.isolate(leader),
             }
-            let (api, renewed) = (op.api(op.leader().unwrap()).await, op.now_ms());
-            renew(&api, 7).await;
-            while leased_keys(&api).await == 1 {
-                assert!(op.now_ms() <= renewed + TTL_MS + LATE_MS, "the lease ends late");
-                wait(50).await;
+            op.await_service(leader % 3 + 1).await;
+            for _ in 0..4 {
+                renew(&op.api(leader % 3 + 1).await, 7).await;
+                wait(2_000).await;
             }
-            assert!(op.now_ms() >= renewed + TTL_MS, "the lease ends early");
-        });
-    }
+            op.restart_all();
+            wait(500).await;
+        }
+        let (api, renewed) = (op.api(op.leader().unwrap()).await, op.now_ms());
+        renew(&api, 7).await;
+        while leased_keys(&api).await == 1 {
+            assert!(op.now_ms() <= renewed + TTL_MS + LATE_MS, "the lease ends late");
+            wait(50).await;
+        }
+        assert!(op.now_ms() >= renewed + TTL_MS, "the lease ends early");
+    });
 }
 
 #[test]

@@ -9,40 +9,38 @@ use crate::operator::*;
 
 #[test]
 fn a_forwarded_write_succeeds_exactly_if_it_outlives_its_leader() {
-    for seed in 0..24 {
-        operate(seed, defaults(3, |_| {}), async move |op| {
-            op.ready().await;
-            let (api, end) = (op.api(2).await, op.now_ms() + 2 * (50 + seed));
-            let write_until_end = async |writer| {
-                let mut answers = Vec::new();
-                while op.now_ms() < end {
-                    let key = format!("{writer}/{}", answers.len());
-                    // Large commands do not share the stream to the leader.
-                    let value = vec![0; if writer == 0 { 40_000 } else { 1 }];
-                    answers.push((key.clone(), api.kv().put(PutRequest::new(key, value)).await));
-                }
-                answers
-            };
-            let fault = async {
-                wait(50 + seed).await;
-                match seed % 3 {
-                    0 => op.kill(1),
-                    1 => op.isolate(1),
-                    _ => op.reset_connections(1, 2),
-                }
-            };
-            let (answers, ()) = join(join_all((0..6).map(write_until_end)), fault).await;
-            for (key, answer) in answers.into_iter().flatten() {
-                let read = api.kv().range(RangeRequest::key(key)).await.unwrap().into_inner();
-                let stored = read.kvs.first().map(|it| (it.mod_revision, it.version));
-                let answer = answer.map(|it| (it.into_inner().header.unwrap().revision, 1));
-                assert_eq!(stored.as_ref(), answer.as_ref().ok(), "seed {seed}: {answer:?}");
-                if let Err(status) = answer {
-                    assert!(status.message().starts_with(Error::Timeout.message()), "{status:?}");
-                }
+    operate_each(0..24, defaults(3, |_| {}), async |op, seed| {
+        op.ready().await;
+        let (api, end) = (op.api(2).await, op.now_ms() + 2 * (50 + seed));
+        let write_until_end = async |writer| {
+            let mut answers = Vec::new();
+            while op.now_ms() < end {
+                let key = format!("{writer}/{}", answers.len());
+                // Large commands do not share the stream to the leader.
+                let value = vec![0; if writer == 0 { 40_000 } else { 1 }];
+                answers.push((key.clone(), api.kv().put(PutRequest::new(key, value)).await));
             }
-        });
-    }
+            answers
+        };
+        let fault = async {
+            wait(50 + seed).await;
+            match seed % 3 {
+                0 => op.kill(1),
+                1 => op.isolate(1),
+                _ => op.reset_connections(1, 2),
+            }
+        };
+        let (answers, ()) = join(join_all((0..6).map(write_until_end)), fault).await;
+        for (key, answer) in answers.into_iter().flatten() {
+            let read = api.kv().range(RangeRequest::key(key)).await.unwrap().into_inner();
+            let stored = read.kvs.first().map(|it| (it.mod_revision, it.version));
+            let answer = answer.map(|it| (it.into_inner().header.unwrap().revision, 1));
+            assert_eq!(stored.as_ref(), answer.as_ref().ok(), "seed {seed}: {answer:?}");
+            if let Err(status) = answer {
+                assert!(status.message().starts_with(Error::Timeout.message()), "{status:?}");
+            }
+        }
+    });
 }
 
 #[test]

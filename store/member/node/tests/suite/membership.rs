@@ -182,36 +182,32 @@ async fn add_voter(op: &Operator, through: usize) -> Option<Error> {
 /// The model leaves the leader some time to notice a fault. The leader must not need it (G63, K8).
 #[test]
 fn an_addition_is_refused_from_the_moment_when_a_member_stops() {
-    for seed in 0..8 {
-        operate(seed, defaults(3, |_| {}), async move |op| {
-            op.ready().await;
-            wait(10_000).await;
-            [Cluster::kill, Cluster::power_loss][seed as usize % 2](op, 2);
-            assert_eq!(add_voter(op, 1).await, Some(Error::Unhealthy));
-            op.restart(2);
-            for (through, due) in [(1, Some(Error::Unhealthy)), (3, None)] {
-                wait(4_000).await;
-                assert_eq!(add_voter(op, through).await, due);
-            }
-        });
-    }
+    operate_each(0..8, defaults(3, |_| {}), async |op, seed| {
+        op.ready().await;
+        wait(10_000).await;
+        [Cluster::kill, Cluster::power_loss][seed as usize % 2](op, 2);
+        assert_eq!(add_voter(op, 1).await, Some(Error::Unhealthy));
+        op.restart(2);
+        for (through, due) in [(1, Some(Error::Unhealthy)), (3, None)] {
+            wait(4_000).await;
+            assert_eq!(add_voter(op, through).await, due);
+        }
+    });
 }
 
 /// A new leader counts a follower as available as soon as the follower has answered.
 #[test]
 fn an_addition_is_refused_as_soon_as_a_new_leader_loses_a_follower() {
-    for seed in 0..4 {
-        operate(seed, defaults(5, |_| {}), async |op| {
-            op.ready().await;
-            wait(10_000).await;
-            op.kill(1);
-            assert!(within(REACTION_MS, || op.leader().is_some_and(|it| it != 1)).await);
-            wait(150).await;
-            let leader = op.leader().unwrap();
-            op.kill(if leader == 2 { 3 } else { 2 });
-            assert_eq!(add_voter(op, leader).await, Some(Error::Unhealthy));
-        });
-    }
+    operate_each(0..4, defaults(5, |_| {}), async |op, _| {
+        op.ready().await;
+        wait(10_000).await;
+        op.kill(1);
+        assert!(within(REACTION_MS, || op.leader().is_some_and(|it| it != 1)).await);
+        wait(150).await;
+        let leader = op.leader().unwrap();
+        op.kill(if leader == 2 { 3 } else { 2 });
+        assert_eq!(add_voter(op, leader).await, Some(Error::Unhealthy));
+    });
 }
 
 #[test]
@@ -268,38 +264,34 @@ fn a_removal_ends_the_wait_of_a_stopping_member_for_its_requests() {
 
 #[test]
 fn a_former_leader_does_not_acknowledge_a_transfer_to_a_dead_successor() {
-    for seed in 0..6 {
-        operate(seed, settings(3, |_| {}), async |op| {
-            let api = op.ready().await;
-            op.isolate(1);
-            op.await_service(2).await;
-            let successor = if op.status(2).await.leader == op.id(2) { 2 } else { 3 };
-            op.kill(successor);
-            let request = MoveLeaderRequest { target_id: op.id(successor) };
-            let transfer = async { api.maintenance().move_leader(request).await.map_err(known) };
-            let heal = async {
-                wait(10).await;
-                op.heal_all();
-            };
-            assert_eq!(join(transfer, heal).await.0.err(), Some(Error::TimeoutLeaderTransfer));
-        });
-    }
+    operate_each(0..6, settings(3, |_| {}), async |op, _| {
+        let api = op.ready().await;
+        op.isolate(1);
+        op.await_service(2).await;
+        let successor = if op.status(2).await.leader == op.id(2) { 2 } else { 3 };
+        op.kill(successor);
+        let request = MoveLeaderRequest { target_id: op.id(successor) };
+        let transfer = async { api.maintenance().move_leader(request).await.map_err(known) };
+        let heal = async {
+            wait(10).await;
+            op.heal_all();
+        };
+        assert_eq!(join(transfer, heal).await.0.err(), Some(Error::TimeoutLeaderTransfer));
+    });
 }
 
 /// As in etcd's `TestReproduce20340`, the others do not stay long enough to answer the member's regular question.
 #[test]
 fn one_refused_call_stops_a_removed_member() {
-    for seed in 0..6 {
-        operate(seed, defaults(3, |_| {}), async |op| {
-            let api = op.ready().await;
-            wait(10_000).await;
-            op.isolate(2);
-            wait(1_000).await;
-            remove(&api, op.id(2)).await.unwrap();
-            op.heal_all();
-            wait(400).await;
-            [1, 3].into_iter().for_each(|member| op.kill(member));
-            assert!(within(3_000, || op.state(2).is_removed()).await);
-        });
-    }
+    operate_each(0..6, defaults(3, |_| {}), async |op, _| {
+        let api = op.ready().await;
+        wait(10_000).await;
+        op.isolate(2);
+        wait(1_000).await;
+        remove(&api, op.id(2)).await.unwrap();
+        op.heal_all();
+        wait(400).await;
+        [1, 3].into_iter().for_each(|member| op.kill(member));
+        assert!(within(3_000, || op.state(2).is_removed()).await);
+    });
 }

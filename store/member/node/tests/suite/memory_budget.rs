@@ -227,10 +227,8 @@ async fn large_transactions(op: &Operator) {
     };
     let compactions = async {
         loop {
-            let put = compactor.kv().put(PutRequest::new("other", "")).await.unwrap().into_inner();
-            let request =
-                CompactionRequest { revision: put.header.unwrap().revision, physical: false };
-            compactor.kv().compact(request).await.unwrap();
+            let revision = put(&compactor, "other", 0).await;
+            compactor.kv().compact(CompactionRequest { revision, physical: false }).await.unwrap();
         }
     };
     select(pin!(transactions), pin!(compactions)).await;

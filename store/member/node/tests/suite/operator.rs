@@ -1,7 +1,7 @@
 //! Boots a simulated cluster, and acts as its operator.
 
 use std::cell::{Cell, RefCell};
-use std::ops::Deref;
+use std::ops::{Deref, Range};
 use std::pin::pin;
 use std::time::Duration;
 
@@ -72,6 +72,17 @@ pub(crate) fn operate<T: Send + 'static>(
         world
     };
     operate_in(world, seed, config, test)
+}
+
+/// Like [`operate`], once for each seed. `test` also gets the seed.
+pub(crate) fn operate_each(
+    seeds: Range<u64>,
+    config: ClusterConfig,
+    test: impl AsyncFn(&Operator, u64) + Copy + Send + 'static,
+) {
+    for seed in seeds {
+        operate(seed, config.clone(), async move |op| test(op, seed).await);
+    }
 }
 
 pub(crate) fn operate_in<T: Send + 'static>(

@@ -29,25 +29,23 @@ fn assert_caught_up_by_one_snapshot(op: &Operator) {
 
 #[test]
 fn the_leaders_database_does_not_grow_while_a_silent_follower_needs_a_snapshot() {
-    for seed in 1..=3 {
-        operate(seed, short_log(), async |op| {
-            let (writing, mut peaks) = (spawn_local(overwrite(op.ready().await)), [0, 0]);
-            op.isolate(2);
-            while !writing.is_finished() {
-                for (peak, member) in peaks.iter_mut().zip([1, 3]) {
-                    let files = op.cluster.files(member).into_iter();
-                    let files = files.filter(|file| detcd_storage::owns(&file.name));
-                    *peak = files.filter_map(|file| file.current).sum::<usize>().max(*peak);
-                }
-                wait(100).await;
+    operate_each(1..4, short_log(), async |op, _| {
+        let (writing, mut peaks) = (spawn_local(overwrite(op.ready().await)), [0, 0]);
+        op.isolate(2);
+        while !writing.is_finished() {
+            for (peak, member) in peaks.iter_mut().zip([1, 3]) {
+                let files = op.cluster.files(member).into_iter();
+                let files = files.filter(|file| detcd_storage::owns(&file.name));
+                *peak = files.filter_map(|file| file.current).sum::<usize>().max(*peak);
             }
-            writing.await.unwrap();
-            assert!(peaks[0] < 2 * peaks[1], "bytes of the leader and of a follower: {peaks:?}");
-            op.heal_all();
-            wait(10_000).await;
-            assert_caught_up_by_one_snapshot(op);
-        });
-    }
+            wait(100).await;
+        }
+        writing.await.unwrap();
+        assert!(peaks[0] < 2 * peaks[1], "bytes of the leader and of a follower: {peaks:?}");
+        op.heal_all();
+        wait(10_000).await;
+        assert_caught_up_by_one_snapshot(op);
+    });
 }
 
 #[test]

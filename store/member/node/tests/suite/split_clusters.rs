@@ -11,6 +11,7 @@ use detcd_raft::observer::Observation;
 use detcd_state::Lineage;
 use sim::{ClusterConfig, SimRuntime};
 
+use crate::founding::LOST_DATA;
 use crate::operator::*;
 
 const SNAPSHOT: &[u8] = include_bytes!("../../../../common/bolt/tests/etcd-3.6.14.db");
@@ -111,10 +112,7 @@ fn k2_a_lone_founder_with_a_lost_disk_acknowledges_nothing() {
                 }
                 let failures = op.failures(1);
                 assert_eq!(failures.len(), start, "seed {seed}");
-                assert!(
-                    failures[start - 1].contains("has already been bootstrapped"),
-                    "{failures:?}"
-                );
+                assert!(failures[start - 1].contains(LOST_DATA), "{failures:?}");
             }
             if size > 2 {
                 assert_eq!(names(op, 2).await, ["old"]);
@@ -125,43 +123,41 @@ fn k2_a_lone_founder_with_a_lost_disk_acknowledges_nothing() {
 
 #[test]
 fn k2_a_founder_that_began_again_in_isolation_is_fenced_when_its_peers_return() {
-    for seed in 0..3 {
-        operate(seed, short_log(1), async |op| {
-            grow_from_one(op, 3).await;
-            op.lose_disk(1);
-            op.isolate(1);
-            // Restarts take the second cluster's term beyond that of the first.
-            for _ in 0..6 {
-                op.kill(1);
-                op.restart(1);
-                wait(2_000).await;
-            }
-            assert!(op.writes(1, "ghost").await);
-            let term = op.state(2).term;
-            op.heal_all();
-            wait(5_000).await;
+    operate_each(0..3, short_log(1), async |op, _| {
+        grow_from_one(op, 3).await;
+        op.lose_disk(1);
+        op.isolate(1);
+        // Restarts take the second cluster's term beyond that of the first.
+        for _ in 0..6 {
+            op.kill(1);
+            op.restart(1);
+            wait(2_000).await;
+        }
+        assert!(op.writes(1, "ghost").await);
+        let term = op.state(2).term;
+        op.heal_all();
+        wait(5_000).await;
+        assert!(!op.writes(1, "ghost").await);
+        op.kill(1);
+        op.restart(1);
+        for _ in 0..100 {
             assert!(!op.writes(1, "ghost").await);
-            op.kill(1);
-            op.restart(1);
-            for _ in 0..100 {
-                assert!(!op.writes(1, "ghost").await);
-                wait(10).await;
-            }
-            assert!(is_fenced(op, 1).await);
-            assert_eq!(names(op, 2).await, ["old"]);
-            assert_eq!(op.state(2).term, term);
+            wait(10).await;
+        }
+        assert!(is_fenced(op, 1).await);
+        assert_eq!(names(op, 2).await, ["old"]);
+        assert_eq!(op.state(2).term, term);
 
-            (1..=3).for_each(|member| op.kill(member));
-            op.restart(1);
-            wait(4_000).await;
-            assert!(is_fenced(op, 1).await);
-            op.kill(1);
-            op.restart_founder_with(1, |config| config.force_new_cluster = true);
-            wait(4_000).await;
-            assert_eq!(names(op, 1).await, ["ghost"]);
-            assert!(op.writes(1, "ghost").await);
-        });
-    }
+        (1..=3).for_each(|member| op.kill(member));
+        op.restart(1);
+        wait(4_000).await;
+        assert!(is_fenced(op, 1).await);
+        op.kill(1);
+        op.restart_founder_with(1, |config| config.force_new_cluster = true);
+        wait(4_000).await;
+        assert_eq!(names(op, 1).await, ["ghost"]);
+        assert!(op.writes(1, "ghost").await);
+    });
 }
 
 #[test]
@@ -199,27 +195,25 @@ fn k2_founders_with_lost_disks_wait_while_a_later_member_calls() {
 
 #[test]
 fn a_cluster_that_was_founded_again_ignores_a_member_of_its_predecessor() {
-    for seed in 0..3 {
-        operate(seed, short_log(3), async |op| {
-            for _ in 0..4 {
-                (1..=3).for_each(|member| op.kill(member));
-                (1..=3).for_each(|member| op.restart(member));
-                wait(4_000).await;
-            }
-            assert!(op.writes(3, "old").await);
-            op.kill(3);
-            [1, 2].into_iter().for_each(|member| op.lose_disk(member));
-            [1, 2].into_iter().for_each(|member| op.restart(member));
-            wait(6_000).await;
-            assert!(op.writes(1, "new").await);
-            let before = op.state(3).applied;
-            op.restart(3);
-            wait(10_000).await;
-            assert_eq!(names(op, 2).await, ["new"]);
-            assert!(is_fenced(op, 3).await && !op.writes(3, "late").await);
-            assert!(op.state(3).applied <= before);
-        });
-    }
+    operate_each(0..3, short_log(3), async |op, _| {
+        for _ in 0..4 {
+            (1..=3).for_each(|member| op.kill(member));
+            (1..=3).for_each(|member| op.restart(member));
+            wait(4_000).await;
+        }
+        assert!(op.writes(3, "old").await);
+        op.kill(3);
+        [1, 2].into_iter().for_each(|member| op.lose_disk(member));
+        [1, 2].into_iter().for_each(|member| op.restart(member));
+        wait(6_000).await;
+        assert!(op.writes(1, "new").await);
+        let before = op.state(3).applied;
+        op.restart(3);
+        wait(10_000).await;
+        assert_eq!(names(op, 2).await, ["new"]);
+        assert!(is_fenced(op, 3).await && !op.writes(3, "late").await);
+        assert!(op.state(3).applied <= before);
+    });
 }
 
 #[test]
@@ -249,22 +243,20 @@ fn a_restored_member_ignores_the_running_cluster_that_it_replaces() {
 
 #[test]
 fn a_new_cluster_has_its_lineage_before_it_serves() {
-    for seed in 0..5 {
-        operate(seed, short_log(3), async |op| {
-            // The leader waits for the silent member before it proposes the lineage.
-            op.isolate(3);
-            while !op.writes(1, "first").await {
-                wait(10).await;
-            }
-            let records = op.observed().records_from(0);
-            let first = records.into_iter().find_map(|record| match record.observation {
-                Observation::Applied { command, .. } => match decode_command(command) {
-                    Ok((_, Command::SetMember(attributes))) => Some(attributes),
-                    _ => None,
-                },
+    operate_each(0..5, short_log(3), async |op, _| {
+        // The leader waits for the silent member before it proposes the lineage.
+        op.isolate(3);
+        while !op.writes(1, "first").await {
+            wait(10).await;
+        }
+        let records = op.observed().records_from(0);
+        let first = records.into_iter().find_map(|record| match record.observation {
+            Observation::Applied { command, .. } => match decode_command(command) {
+                Ok((_, Command::SetMember(attributes))) => Some(attributes),
                 _ => None,
-            });
-            assert!(Lineage::from_attributes(&first.unwrap()).is_some_and(|it| it.is_founded()));
+            },
+            _ => None,
         });
-    }
+        assert!(Lineage::from_attributes(&first.unwrap()).is_some_and(|it| it.is_founded()));
+    });
 }

@@ -38,33 +38,31 @@ async fn work(op: &Operator, api: Api) {
 
 #[test]
 fn a_busy_member_ends_on_sigterm_and_after_a_failed_sync() {
-    for seed in 0..8 {
-        operate(seed, settings(3, |_| {}), async move |op| {
-            op.ready().await;
-            let member = pick(&[1, 1, 2]);
-            if below(3) == 0 {
-                op.host(3).pause();
+    operate_each(0..8, settings(3, |_| {}), async |op, seed| {
+        op.ready().await;
+        let member = pick(&[1, 1, 2]);
+        if below(3) == 0 {
+            op.host(3).pause();
+        }
+        let stop = async {
+            wait(below(25) as u64).await;
+            if seed % 2 == 0 {
+                op.terminate(member);
+            } else {
+                op.allow_failure(member);
+                fail_always(op, member, Call::Sync, "wal");
+                assert!(within(REACTION_MS, || !op.disk(member).strikes().is_empty()).await);
             }
-            let stop = async {
-                wait(below(25) as u64).await;
-                if seed % 2 == 0 {
-                    op.terminate(member);
-                } else {
-                    op.allow_failure(member);
-                    fail_always(op, member, Call::Sync, "wal");
-                    assert!(within(REACTION_MS, || !op.disk(member).strikes().is_empty()).await);
-                }
-                if pick(&[false, true]) {
-                    op.isolate(member);
-                }
-                op.await_exit(member).await;
-            };
-            join(timeout(REACTION_MS, work(op, op.api(member).await)), stop).await;
-            op.host(3).resume();
-            reboot(op, member);
-            op.await_service(member).await;
-        });
-    }
+            if pick(&[false, true]) {
+                op.isolate(member);
+            }
+            op.await_exit(member).await;
+        };
+        join(timeout(REACTION_MS, work(op, op.api(member).await)), stop).await;
+        op.host(3).resume();
+        reboot(op, member);
+        op.await_service(member).await;
+    });
 }
 
 #[test]
