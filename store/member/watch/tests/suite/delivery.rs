@@ -5,12 +5,11 @@ use detcd_api::etcdserverpb::watch_create_request::FilterType;
 use detcd_watch::Limits;
 use prost::Message;
 
-use super::world::{World, everything, from, key, range, revision, words};
+use super::world::{World, everything, from, key, range, revision, watching, words};
 
 #[tokio::test]
 async fn g45_events_of_a_revision_share_a_response_in_the_order_of_the_request() {
-    let world = World::new();
-    let mut client = world.watch(everything()).await;
+    let (world, mut client) = watching(everything()).await;
     world.put("a", "0");
     world.apply(&[("c", Some("1")), ("a", None), ("b", Some("2"))]);
     let responses = client.rest().await;
@@ -36,10 +35,8 @@ async fn g45_replayed_revision_is_never_divided() {
 #[tokio::test]
 async fn g45_overlapping_watchers_each_get_their_own_response() {
     let world = World::new();
-    let mut client = world.connect();
-    for request in [key("b"), range("a", "c"), range("b", "\0"), everything(), key("c")] {
-        client.create(request);
-    }
+    let mut client =
+        world.request([key("b"), range("a", "c"), range("b", "\0"), everything(), key("c")]);
     client.rest().await;
     world.put("b", "1");
     assert_eq!(client.watch_ids().await, [0, 1, 2, 3]);
@@ -47,8 +44,7 @@ async fn g45_overlapping_watchers_each_get_their_own_response() {
 
 #[tokio::test]
 async fn g46_delete_has_key_and_revision_only_and_put_has_all() {
-    let world = World::new();
-    let mut client = world.watch(key("a")).await;
+    let (world, mut client) = watching(key("a")).await;
     world.put("a", "1");
     world.put("a", "2");
     world.apply(&[("a", None)]);
@@ -105,8 +101,7 @@ fn header(revision: i64) -> detcd_api::etcdserverpb::ResponseHeader {
 
 #[tokio::test]
 async fn g48_single_large_event_is_sent_whole() {
-    let world = World::new();
-    let mut client = world.watch(WatchCreateRequest { fragment: true, ..everything() }).await;
+    let (world, mut client) = watching(WatchCreateRequest { fragment: true, ..everything() }).await;
     world.put("a", &"v".repeat(600 << 10));
     let told = client.rest().await;
     assert_eq!((told.len(), told[0].fragment), (1, false));

@@ -3,7 +3,7 @@
 use detcd_watch::{Counts, Limits};
 
 use super::history::Change;
-use super::world::{Client, World, everything, from, key, range, settle, words};
+use super::world::{Client, World, everything, from, key, range, settle, watching, words};
 
 /// With these limits, one message fills a queue, and a read of the history returns one revision.
 fn narrow() -> Limits {
@@ -88,8 +88,7 @@ async fn compaction_while_the_history_is_read_is_noticed_by_the_next_reading() {
 
 #[tokio::test]
 async fn compaction_does_not_touch_a_synced_watcher() {
-    let world = World::new();
-    let mut client = world.watch(key("b")).await;
+    let (world, mut client) = watching(key("b")).await;
     put_many(&world, 10).await;
     world.history.compact(11);
     world.put("b", "1");
@@ -101,10 +100,7 @@ async fn hundreds_of_watchers_on_a_stream_are_all_cancelled_by_compaction() {
     let world = World::new();
     put_many(&world, 10).await;
     world.history.compact(10);
-    let mut client = world.connect();
-    for _ in 0..600 {
-        client.create(from(5, key("a")));
-    }
+    let mut client = world.request(vec![from(5, key("a")); 600]);
     let canceled = client.rest().await.iter().filter(|one| one.compact_revision == 10).count();
     assert_eq!(canceled, 600);
     assert_eq!(world.hub.counts(), Counts { streams: 1, synced: 0, unsynced: 0 });
@@ -114,11 +110,8 @@ async fn hundreds_of_watchers_on_a_stream_are_all_cancelled_by_compaction() {
 async fn thousands_of_lagging_watchers_share_history_reads() {
     let world = World::new();
     put_many(&world, 3).await;
-    let mut client = world.connect();
     world.history.hold_reads();
-    for _ in 0..2000 {
-        client.create(from(2, key("a")));
-    }
+    let mut client = world.request(vec![from(2, key("a")); 2000]);
     client.rest().await;
     assert_eq!(world.hub.counts().unsynced, 2000);
     world.history.release_reads();
@@ -131,11 +124,8 @@ async fn thousands_of_lagging_watchers_share_history_reads() {
 async fn watchers_that_overflow_the_queue() -> (World, Client) {
     let world = World::with(Limits { queue_bytes_max: 1, ..Limits::default() });
     put_many(&world, 3).await;
-    let mut client = world.connect();
     world.history.hold_reads();
-    for _ in 0..100 {
-        client.create(from(2, key("a")));
-    }
+    let mut client = world.request(vec![from(2, key("a")); 100]);
     client.rest().await;
     world.history.release_reads();
     (world, client)
@@ -184,10 +174,8 @@ async fn watchers_that_share_a_read_use_up_their_turns() {
         World::with(Limits { batch_revisions_max: 10, queue_bytes_max: 1, ..Limits::default() });
     put_many(&world, 200).await;
     world.history.hold_reads();
-    let mut client = world.connect();
-    for start in [2; 10].into_iter().chain([200]) {
-        client.create(from(start, key("a")));
-    }
+    let starts = [2; 10].into_iter().chain([200]);
+    let mut client = world.request(starts.map(|start| from(start, key("a"))));
     client.rest().await;
     world.history.release_reads();
     assert_eq!(client.rest().await.iter().position(|response| response.watch_id == 10), Some(10));
@@ -228,8 +216,7 @@ async fn snapshot_beyond_a_future_start_is_replayed_from_that_start_only() {
 
 #[tokio::test]
 async fn snapshot_cancels_watchers_that_need_compacted_revisions() {
-    let world = World::new();
-    let mut client = world.watch(key("a")).await;
+    let (world, mut client) = watching(key("a")).await;
     world.history.apply(&[("a", Some("v"))]);
     world.history.apply(&[("a", Some("v"))]);
     world.history.compact(3);
@@ -240,8 +227,7 @@ async fn snapshot_cancels_watchers_that_need_compacted_revisions() {
 
 #[tokio::test]
 async fn snapshot_at_the_published_revision_changes_nothing() {
-    let world = World::new();
-    let mut client = world.watch(key("a")).await;
+    let (world, mut client) = watching(key("a")).await;
     put_many(&world, 2).await;
     world.hub.reset(3);
     assert_eq!(world.hub.counts(), Counts { streams: 1, synced: 1, unsynced: 0 });
@@ -293,11 +279,7 @@ async fn event_reaches_only_its_watchers_among_ten_thousand() {
 #[tokio::test]
 async fn range_watchers_come_and_go_without_disturbing_each_other() {
     let world = World::new();
-    let mut client = world.connect();
-    for _ in 0..3 {
-        client.create(range("a", "b"));
-        client.create(range("a", "c"));
-    }
+    let mut client = world.request((0..3).flat_map(|_| [range("a", "b"), range("a", "c")]));
     client.cancel(1);
     client.cancel(2);
     client.rest().await;

@@ -5,7 +5,9 @@ use detcd_api::etcdserverpb::{WatchCreateRequest, WatchResponse};
 use detcd_watch::Counts;
 use tonic::{Code, Status};
 
-use super::world::{World, everything, from, key, range, require_leader, revision, settle, words};
+use super::world::{
+    World, everything, from, key, range, require_leader, revision, settle, watching, words,
+};
 
 const DUPLICATE_ID: &str = "mvcc: duplicate watch ID provided on the WatchStream";
 
@@ -23,10 +25,7 @@ fn refusal(response: &WatchResponse) -> &str {
 #[tokio::test]
 async fn g38_server_counts_ids_from_zero_and_skips_those_in_use() {
     let world = World::new();
-    let mut client = world.connect();
-    for id in [0, 1, 0, 0] {
-        client.create(with_id(id, key("a")));
-    }
+    let mut client = world.request([0, 1, 0, 0].map(|id| with_id(id, key("a"))));
     client.cancel(0);
     client.create(key("a"));
     assert_eq!(
@@ -39,9 +38,7 @@ async fn g38_server_counts_ids_from_zero_and_skips_those_in_use() {
 #[tokio::test]
 async fn g38_id_in_use_is_refused_and_its_watcher_goes_on() {
     let world = World::new();
-    let mut client = world.connect();
-    client.create(with_id(5, key("a")));
-    client.create(with_id(5, key("b")));
+    let mut client = world.request([with_id(5, key("a")), with_id(5, key("b"))]);
     client.next().await;
     assert_eq!(refusal(&client.next().await), DUPLICATE_ID);
     world.apply(&[("a", Some("1")), ("b", Some("2"))]);
@@ -51,8 +48,7 @@ async fn g38_id_in_use_is_refused_and_its_watcher_goes_on() {
 
 #[tokio::test]
 async fn g39_empty_key_is_the_smallest_one() {
-    let world = World::new();
-    let mut client = world.watch(key("")).await;
+    let (world, mut client) = watching(key("")).await;
     world.apply(&[("\0", Some("smallest")), ("a", Some("1"))]);
     assert_eq!(words(&client.events().await), ["2 \0=smallest"]);
 }
@@ -60,10 +56,7 @@ async fn g39_empty_key_is_the_smallest_one() {
 #[tokio::test]
 async fn g39_range_without_keys_is_refused() {
     let world = World::new();
-    let mut client = world.connect();
-    for request in [range("c", "a"), range("c", "c"), range("", "\0")] {
-        client.create(request);
-    }
+    let mut client = world.request([range("c", "a"), range("c", "c"), range("", "\0")]);
     assert_eq!(refusal(&client.next().await), "mvcc: watcher range is empty");
     assert_eq!(refusal(&client.next().await), "mvcc: watcher range is empty");
     assert!(!client.next().await.canceled, "an empty key and a zero byte name all keys");
@@ -74,8 +67,7 @@ async fn g40_created_is_first_and_says_the_current_revision() {
     let world = World::new();
     world.put("a", "1");
     world.put("a", "2");
-    let mut client = world.connect();
-    client.create(from(2, key("a")));
+    let mut client = world.request([from(2, key("a"))]);
     settle().await;
     world.put("a", "3");
     let responses = client.rest().await;
@@ -91,8 +83,7 @@ async fn g40_created_is_first_and_says_the_current_revision() {
 
 #[tokio::test]
 async fn g41_start_at_i64_max_is_an_ordinary_future_revision() {
-    let world = World::new();
-    let mut client = world.watch(from(i64::MAX, key("a"))).await;
+    let (world, mut client) = watching(from(i64::MAX, key("a"))).await;
     world.put("a", "1");
     assert!(client.rest().await.is_empty());
 }
@@ -156,9 +147,7 @@ async fn g43_the_cancel_reason_of_an_auth_error_includes_its_code() {
 #[tokio::test]
 async fn g44_permission_is_asked_for_the_range_end_as_it_was_sent() {
     let world = World::new();
-    let mut client = world.connect();
-    client.create(range("a", "\0"));
-    client.create(key(""));
+    let mut client = world.request([range("a", "\0"), key("")]);
     client.next().await;
     client.next().await;
     let asked = [(b"a".to_vec(), vec![0]), (vec![0], vec![])];
@@ -185,8 +174,7 @@ async fn g51_cancel_ends_one_watcher_and_no_other() {
 
 #[tokio::test]
 async fn g51_unknown_id_is_left_unanswered() {
-    let world = World::new();
-    let mut client = world.watch(key("a")).await;
+    let (world, mut client) = watching(key("a")).await;
     client.cancel(3);
     client.cancel(-1);
     assert!(client.rest().await.is_empty());
@@ -197,8 +185,7 @@ async fn g51_unknown_id_is_left_unanswered() {
 #[tokio::test]
 async fn g51_id_can_be_used_again_after_cancel() {
     let world = World::new();
-    let mut client = world.connect();
-    client.create(with_id(5, key("a")));
+    let mut client = world.request([with_id(5, key("a"))]);
     client.cancel(5);
     client.create(with_id(5, key("b")));
     client.rest().await;
@@ -208,8 +195,7 @@ async fn g51_id_can_be_used_again_after_cancel() {
 
 #[tokio::test]
 async fn g52_a_reset_request_stream_ends_with_watch_canceled() {
-    let world = World::new();
-    let mut client = world.watch(key("a")).await;
+    let (world, mut client) = watching(key("a")).await;
     client.break_off(Status::cancelled("reset"));
     let status = client.end().await;
     assert_eq!((status.code(), status.message()), (Code::Cancelled, "etcdserver: watch canceled"));
@@ -256,8 +242,7 @@ async fn g52_status_reaches_a_client_that_was_slow() {
 async fn events_still_arrive_after_the_client_closes_its_request_stream() {
     let world = World::new();
     world.put("a", "1");
-    let mut client = world.connect();
-    client.create(from(2, key("a")));
+    let mut client = world.request([from(2, key("a"))]);
     client.close_requests();
     assert_eq!(words(&client.rest().await[1].events), ["2 a=1"]);
     world.put("a", "2");
@@ -268,11 +253,8 @@ async fn events_still_arrive_after_the_client_closes_its_request_stream() {
 async fn everything_is_freed_when_the_client_is_gone() {
     let world = World::new();
     world.put("a", "1");
-    let mut client = world.connect();
     world.history.hold_reads();
-    client.create(from(2, key("a")));
-    client.create(key("a"));
-    client.create(range("a", "b"));
+    let mut client = world.request([from(2, key("a")), key("a"), range("a", "b")]);
     client.rest().await;
     assert_eq!(world.hub.counts(), Counts { streams: 1, synced: 2, unsynced: 1 });
     drop(client);
@@ -283,8 +265,7 @@ async fn everything_is_freed_when_the_client_is_gone() {
 
 #[tokio::test]
 async fn stop_ends_every_stream() {
-    let world = World::new();
-    let mut client = world.watch(key("a")).await;
+    let (world, mut client) = watching(key("a")).await;
     world.stop.stop();
     assert_eq!(client.end().await.message(), "etcdserver: server stopped");
     settle().await;
@@ -296,8 +277,7 @@ async fn stopped_history_ends_the_streams_that_need_it() {
     let world = World::new();
     world.put("a", "1");
     world.history.stop();
-    let mut client = world.connect();
-    client.create(from(2, key("a")));
+    let mut client = world.request([from(2, key("a"))]);
     assert!(client.next().await.created);
     assert_eq!(client.end().await.message(), "etcdserver: server stopped");
 }

@@ -5,7 +5,7 @@ use detcd_api::etcdserverpb::WatchCreateRequest;
 use detcd_watch::Limits;
 use tonic::Code;
 
-use super::world::{World, from, key, revision, settle, words};
+use super::world::{World, from, key, revision, settle, watching, words};
 
 #[tokio::test]
 async fn a_watcher_gets_nothing_without_its_permission_and_then_misses_nothing() {
@@ -72,8 +72,7 @@ async fn a_lasting_loss_ends_the_watcher_and_with_the_last_one_the_stream() {
 
 #[tokio::test]
 async fn a_quiet_watcher_can_resume_after_its_login_despite_a_compaction() {
-    let world = World::new();
-    let mut client = world.watch(key("a")).await;
+    let (world, mut client) = watching(key("a")).await;
     world.put_each("other", &["x", "y"]);
     world.history.compact(3);
     world.hub.revoke(|_, _| Err(Error::UserEmpty));

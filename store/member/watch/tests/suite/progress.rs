@@ -83,9 +83,7 @@ async fn g49_stream_ticks_at_its_interval() {
 async fn g50_one_answer_for_all_watchers_of_the_stream() {
     let world = World::new();
     world.put("a", "1");
-    let mut client = world.connect();
-    client.create(key("a"));
-    client.create(from(2, key("a")));
+    let mut client = world.request([key("a"), from(2, key("a"))]);
     client.rest().await;
     client.request_progress();
     let told = client.rest().await;
@@ -121,9 +119,7 @@ async fn g50_cancelling_the_last_lagging_watcher_releases_the_progress_response(
     world.put("a", "1");
     world.put("a", "2");
     world.history.hold_reads();
-    let mut client = world.connect();
-    client.create(key("b"));
-    client.create(from(2, key("a")));
+    let mut client = world.request([key("b"), from(2, key("a"))]);
     client.rest().await;
     client.request_progress();
     assert!(client.rest().await.is_empty());

@@ -68,14 +68,27 @@ impl World {
         Ok(Client { requests: Some(requests), responses })
     }
 
+    /// Connects a client that sends these create requests. It has not read their responses yet.
+    pub(crate) fn request(&self, creates: impl IntoIterator<Item = WatchCreateRequest>) -> Client {
+        let client = self.connect();
+        creates.into_iter().for_each(|request| client.create(request));
+        client
+    }
+
     /// Connects a client and creates one watcher.
     pub(crate) async fn watch(&self, request: WatchCreateRequest) -> Client {
-        let mut client = self.connect();
-        client.create(request);
+        let mut client = self.request([request]);
         let created = client.next().await;
         assert!(created.created && !created.canceled, "{created:?}");
         client
     }
+}
+
+/// A new world, and a client with one watcher.
+pub(crate) async fn watching(request: WatchCreateRequest) -> (World, Client) {
+    let world = World::new();
+    let client = world.watch(request).await;
+    (world, client)
 }
 
 /// Request metadata of a client that requires a leader.
