@@ -49,6 +49,12 @@ pub(super) async fn refused(member: &Member, code: i32) -> String {
     said
 }
 
+/// Starts a member that must exit with 1, and with `reason` in its message.
+pub(super) async fn refused_with(member: &Member, reason: &str) {
+    let said = refused(member, 1).await;
+    assert!(said.contains(reason), "{reason:?} is not in: {said}");
+}
+
 /// Waits until `address` accepts a connection.
 pub(super) async fn channel(address: &str) -> Channel {
     let connect =
@@ -85,6 +91,12 @@ pub(super) async fn connected(member: &Member) -> Client<Channel> {
     .await
 }
 
+/// Starts the member, and waits until it serves.
+pub(super) async fn launch(member: &Member) -> Client<Channel> {
+    member.start();
+    connected(member).await
+}
+
 /// Connects and sends a request. `None` if the member refuses the connection.
 fn requester(address: &str) -> Option<(TcpStream, [u8; 12])> {
     let mut connection = TcpStream::connect(address).unwrap();
@@ -106,8 +118,7 @@ fn user(address: &str) -> Option<TcpStream> {
 async fn clients_cannot_use_up_the_file_descriptors() {
     let mut member = member(&[]);
     member.ulimit = Some("-n 300");
-    member.start();
-    let client = connected(&member).await;
+    let client = launch(&member).await;
     let users: Vec<TcpStream> = (0..400).filter_map(|_| user(&member.address())).collect();
     assert!((100..200).contains(&users.len()), "{} of 400 were let in", users.len());
     client.kv().put(PutRequest::new("k", "")).await.unwrap();
@@ -123,8 +134,7 @@ async fn all_ports_together_cannot_use_up_the_file_descriptors() {
     let metrics = format!("127.0.0.1:{}", free_port());
     member.flags.push(format!("--listen-metrics-urls=http://{metrics}"));
     member.ulimit = Some("-n 300");
-    member.start();
-    let client = connected(&member).await;
+    let client = launch(&member).await;
     let peers = member.peer_url().replace("http://", "");
     let fill = |address: &String| (0..150).filter_map(|_| requester(address)).collect::<Vec<_>>();
     let open = [member.address(), peers, metrics].each_ref().map(fill);
@@ -138,8 +148,7 @@ async fn all_ports_together_cannot_use_up_the_file_descriptors() {
 async fn a_low_soft_descriptor_limit_does_not_limit_connections() {
     let mut member = member(&[]);
     member.ulimit = Some("-Sn 64");
-    member.start();
-    connected(&member).await;
+    launch(&member).await;
     let users: Vec<TcpStream> = (0..200).filter_map(|_| user(&member.address())).collect();
     assert_eq!(users.len(), 200);
 }

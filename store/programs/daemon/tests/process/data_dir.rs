@@ -6,10 +6,10 @@ use std::path::Path;
 
 use flate2::read::GzDecoder;
 
-use super::connections::refused;
+use super::connections::refused_with;
 use super::daemon::{Cluster, Member, Scratch};
 use super::load::{self, Client};
-use super::typed::connected;
+use super::typed::{connected, launch};
 use super::{BINARY, typed::Typed};
 
 /// The files of a single member, as created by `etcdutl snapshot restore` of etcd 3.7.4.
@@ -34,8 +34,7 @@ pub(super) fn after_etcd() -> Member {
 /// Asserts that the member has the last value of the key `greeting` and accepts writes, also after a restart.
 async fn serves_greeting(member: &Member, value: &str, revision: i64) {
     for restart in 0..2 {
-        member.start();
-        let mut client = connected(member).await;
+        let mut client = launch(member).await;
         let row = client.get("greeting", 0).await.unwrap().unwrap();
         assert_eq!((row.value.as_str(), row.revision), (value, revision));
         assert_eq!(client.put("later", "x").await.unwrap(), revision + 1 + restart);
@@ -95,8 +94,7 @@ async fn new_and_existing_directories_are_marked_as_used() {
     let member = Member::alone(BINARY.as_ref());
     let folder = member.data_dir.join("member");
     for (revision, etcd_ran_by_mistake) in (2..).zip([false, true, false]) {
-        member.start();
-        assert_eq!(connected(&member).await.put("k", "v").await.unwrap(), revision);
+        assert_eq!(launch(&member).await.put("k", "v").await.unwrap(), revision);
         member.stop().await;
         assert!(is_marked(&folder));
         // Earlier releases made no marks.
@@ -118,8 +116,7 @@ async fn takeover_needs_wal_dir_if_etcds_wal_is_elsewhere() {
     let (folder, elsewhere) = (member.data_dir.join("member"), scratch.path().join("wal"));
     write(&folder.join("snap"), "db", DATABASE);
     write(&elsewhere, LOG_NAME, LOG);
-    let said = refused(&member, 1).await;
-    assert!(said.contains("set --wal-dir as for etcd"), "{said}");
+    refused_with(&member, "set --wal-dir as for etcd").await;
     assert_eq!(fs::read(folder.join("snap/db")).unwrap(), DATABASE);
     member.flags.push(format!("--wal-dir={}", elsewhere.display()));
     serves_greeting(&member, "hello 4", 6).await;
@@ -133,8 +130,7 @@ async fn f3_the_wal_is_in_wal_dir_and_a_wrong_wal_dir_prevents_startup() {
     let wal_dir = scratch.path().join("fast/wal");
     let flag = format!("--wal-dir={}", wal_dir.display());
     member.flags.push(flag.clone());
-    member.start();
-    connected(&member).await.put("k", "v").await.unwrap();
+    launch(&member).await.put("k", "v").await.unwrap();
     member.stop().await;
     let has_log = |directory: &Path| {
         let mut entries = fs::read_dir(directory).unwrap();
@@ -144,15 +140,12 @@ async fn f3_the_wal_is_in_wal_dir_and_a_wrong_wal_dir_prevents_startup() {
     assert!(has_log(&wal_dir) && !has_log(&folder));
 
     member.flags.clear();
-    let said = refused(&member, 1).await;
-    assert!(said.contains("set it again"), "{said}");
+    refused_with(&member, "set it again").await;
     member.flags.push(format!("--wal-dir={}", scratch.path().join("typo").display()));
-    let said = refused(&member, 1).await;
-    assert!(said.contains("correct --wal-dir"), "{said}");
+    refused_with(&member, "correct --wal-dir").await;
 
     member.flags = vec![flag];
-    member.start();
-    assert!(connected(&member).await.get("k", 0).await.unwrap().is_some());
+    assert!(launch(&member).await.get("k", 0).await.unwrap().is_some());
     member.stop().await;
 
     // With `--wal-dir`, the member must refuse to start while its log is still in the data
@@ -161,11 +154,9 @@ async fn f3_the_wal_is_in_wal_dir_and_a_wrong_wal_dir_prevents_startup() {
         let entry = entry.unwrap();
         fs::rename(entry.path(), folder.join(entry.file_name())).unwrap();
     }
-    let said = refused(&member, 1).await;
-    assert!(said.contains("first move the files wal-* there"), "{said}");
+    refused_with(&member, "first move the files wal-* there").await;
     member.flags.clear();
-    member.start();
-    assert!(connected(&member).await.get("k", 0).await.unwrap().is_some());
+    assert!(launch(&member).await.get("k", 0).await.unwrap().is_some());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -182,8 +173,7 @@ async fn k9_force_new_cluster_keeps_the_data_in_a_single_member_cluster() {
     let member = &mut cluster.members[0];
     member.flags.push("--force-new-cluster".to_owned());
     for _ in 0..2 {
-        member.start();
-        let mut client = connected(member).await;
+        let mut client = launch(member).await;
         let row = client.get("k", 0).await.unwrap().unwrap();
         assert_eq!((row.value.as_str(), row.revision), ("v", revision));
         client.put("later", "x").await.unwrap();

@@ -2,7 +2,7 @@
 
 use detcd_api::etcdserverpb::MemberListRequest;
 
-use super::connections::{connected, enable_auth, logged, put, serving};
+use super::connections::{connected, enable_auth, launch, logged, put, serving};
 use super::daemon::{Member, Scratch};
 use super::{BINARY, http};
 
@@ -50,8 +50,7 @@ async fn the_first_members_found_the_cluster_and_restart_without_the_service() {
     assert_refused(start("wrong", &["--discovery-user=root:x"]), "authentication failed").await;
     service.kill();
     first.kill();
-    first.start();
-    connected(&first).await;
+    launch(&first).await;
 }
 
 #[tokio::test]

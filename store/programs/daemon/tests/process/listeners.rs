@@ -4,7 +4,7 @@ use std::fs;
 
 use detcd_api::Client;
 
-use super::connections::{channel, connected, put, started};
+use super::connections::{channel, connected, put, refused, started};
 use super::daemon::{Scratch, eventually, free_port};
 use super::http;
 
@@ -30,8 +30,7 @@ async fn a_unix_socket_is_replaced_after_a_kill_but_never_while_in_use() {
     assert!(!path.exists());
 
     fs::write(&path, "no socket").unwrap();
-    member.start();
-    assert_eq!(member.ended().await.code(), Some(1));
+    refused(&member, 1).await;
     assert_eq!(fs::read_to_string(&path).unwrap(), "no socket");
 }
 

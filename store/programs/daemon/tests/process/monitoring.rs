@@ -1,7 +1,7 @@
 //! Tests what monitoring systems and scripts read from running members: metrics, pages and the log.
 
 use super::BINARY;
-use super::connections::{connected, logged, put, serving};
+use super::connections::{connected, launch, logged, put, serving};
 use super::daemon::{Cluster, Member, eventually};
 use super::http::get;
 use super::load::{self, Client as _};
@@ -109,8 +109,7 @@ pub(super) async fn catch_up_by_snapshot(
             eventually("a write", async || put(&client, "k", "v").await.ok()).await;
         }
         let logged = lagging.log().len();
-        lagging.start();
-        connected(lagging).await;
+        launch(lagging).await;
         let metrics = get(lagging.client_port, "/metrics");
         metrics.contains("etcd_network_snapshot_receive_inflights_total{").then_some(logged)
     })

@@ -7,7 +7,7 @@ use detcd_api::etcdserverpb::{
 };
 use tokio_stream::StreamExt as _;
 
-use super::connections::{connected, logged, member, put, serving};
+use super::connections::{launch, logged, member, put, serving};
 use super::daemon::{Member, Scratch, eventually, send};
 
 /// Writes the member's configuration file with further `settings`, and returns the flag for it.
@@ -37,8 +37,7 @@ pub(super) async fn reload(member: &Member, result: &str) {
 async fn a_reload_applies_all_changes_or_none() {
     let mut member = member(&[]);
     member.flags.push(configure(&member, "max-request-bytes: 1000"));
-    member.start();
-    let client = connected(&member).await;
+    let client = launch(&member).await;
     let quota = async || {
         client.maintenance().status(StatusRequest {}).await.unwrap().into_inner().db_size_quota
     };
@@ -92,8 +91,7 @@ async fn only_an_accepted_reload_creates_certificates() {
     let mut member = member(&[]);
     let check = "peer-transport-security:\n  allowed-cn: [peer]\n";
     member.flags.push(configure(&member, check));
-    member.start();
-    connected(&member).await;
+    launch(&member).await;
     let auto_tls = "client-transport-security:\n  auto-tls: true\n";
     for (rest, problem) in [("name: other", "another member"), ("", "allowed-cn for peers")] {
         configure(&member, &format!("{auto_tls}{rest}"));
@@ -109,8 +107,7 @@ async fn only_an_accepted_reload_creates_certificates() {
 async fn an_open_watch_fragments_by_the_reloaded_request_limit() {
     let mut member = member(&[]);
     member.flags.push(configure(&member, ""));
-    member.start();
-    let client = connected(&member).await;
+    let client = launch(&member).await;
     for key in ["a", "b"] {
         put(&client, key, &"v".repeat(400 << 10)).await.unwrap();
     }

@@ -10,10 +10,10 @@ use std::sync::Arc;
 use detcd_node::config::Config;
 use detcd_node::runtime::tokio::DirectoryDisk;
 
-use super::connections::{member, refused};
+use super::connections::{member, refused, refused_with};
 use super::daemon::{Cluster, Member, Scratch, eventually, until_free};
 use super::load::{self, Client};
-use super::typed::connected;
+use super::typed::{connected, launch};
 use super::{BINARY, typed::Typed};
 
 /// The member's files with their contents.
@@ -37,8 +37,7 @@ fn name_of(path: &Path) -> String {
 
 /// Starts the member, puts `writes` keys, and kills it.
 async fn run_and_kill(member: &Member, writes: usize) {
-    member.start();
-    let mut client = connected(member).await;
+    let mut client = launch(member).await;
     for number in 0..writes {
         client.put(&format!("k{number}"), "some value").await.unwrap();
     }
@@ -93,16 +92,14 @@ async fn a_restarted_member_keeps_its_id_and_ignores_the_initial_flags() {
     // `--initial-*` flags (K2).
     let mut member = member(&[]);
     run_and_kill(&member, 3).await;
-    member.start();
-    let before = connected(&member).await.status().await.unwrap();
+    let before = launch(&member).await.status().await.unwrap();
     member.kill();
     member.flags = vec![
         "--initial-cluster-token=another".to_owned(),
         "--initial-cluster=somebody=http://127.0.0.1:1".to_owned(),
         "--initial-cluster-state=existing".to_owned(),
     ];
-    member.start();
-    let mut client = connected(&member).await;
+    let mut client = launch(&member).await;
     let after = client.status().await.unwrap();
     assert_eq!(after.member, before.member);
     client.put("k", "v").await.unwrap();
@@ -119,8 +116,7 @@ async fn a_founder_that_lost_its_disk_refuses_to_bootstrap_again() {
     let lost = &cluster.members[1];
     lost.kill();
     fs::remove_dir_all(&lost.data_dir).unwrap();
-    let said = refused(lost, 1).await;
-    assert!(said.contains("has already been bootstrapped"), "{said}");
+    refused_with(lost, "has already been bootstrapped").await;
     assert!(segments(lost).is_empty(), "the failed start created a log segment");
 }
 
@@ -134,20 +130,17 @@ async fn the_error_for_a_port_in_use_names_the_url() {
             (member.client_port, member.client_url())
         };
         let listener = TcpListener::bind(("127.0.0.1", port)).unwrap();
-        let said = refused(&member, 1).await;
-        assert!(said.contains(&format!("listening on {url}")), "{said}");
+        refused_with(&member, &format!("listening on {url}")).await;
         drop(listener);
         until_free(port).await;
-        member.start();
-        connected(&member).await;
+        launch(&member).await;
     }
 }
 
 /// Starts a member, and a second one on the same data directory. Returns when the second member waits for the lock.
 async fn two_on_one_directory() -> (Member, Typed, Member) {
     let (first, mut second) = (member(&[]), member(&[]));
-    first.start();
-    let client = connected(&first).await;
+    let client = launch(&first).await;
     second.data_dir = first.data_dir.clone();
     let before = first.log().len();
     second.start();
@@ -276,8 +269,7 @@ async fn a_missing_segment_in_the_middle_of_the_log_is_named() {
 #[tokio::test]
 async fn a_log_that_ends_before_its_database_is_refused() {
     let member = member(&[]);
-    member.start();
-    let mut client = connected(&member).await;
+    let mut client = launch(&member).await;
     for number in 0..20 {
         client.put(&format!("k{number}"), "v").await.unwrap();
     }
@@ -308,8 +300,7 @@ async fn a_torn_tail_is_cut_off_and_everything_before_it_is_kept() {
     bytes[torn..torn + 100].fill(0xa5);
     fs::write(&segment, bytes).unwrap();
     for _ in 0..2 {
-        member.start();
-        let mut client = connected(&member).await;
+        let mut client = launch(&member).await;
         for number in 0..20 {
             let row = client.get(&format!("k{number}"), 0).await.unwrap().unwrap();
             assert_eq!(row.revision, number + 2);
@@ -327,8 +318,7 @@ async fn a_small_memory_limit_tunes_the_allocator_and_keeps_the_process_name() {
         std::os::unix::fs::symlink(BINARY, &link).unwrap();
         let mut member = Member::alone(&link);
         member.ulimit = Some(ulimit);
-        member.start();
-        connected(&member).await;
+        launch(&member).await;
         let read = |name| fs::read_to_string(format!("/proc/{}/{name}", member.pid())).unwrap();
         assert_eq!(read("environ").contains("MIMALLOC_PURGE_DELAY=0"), is_tuned);
         assert_eq!(read("comm"), "etcd\n");

@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 
 use super::daemon::{Cluster, Member, eventually, send};
 use super::load::{self, Client};
-use super::typed::connected;
+use super::typed::{connected, launch};
 use super::{BINARY, typed::Typed};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -41,8 +41,7 @@ async fn members_restarted_in_turn_under_load_lose_no_acknowledged_write_and_no_
 async fn sigterm_and_sigint_are_reraised_after_shutdown() {
     for (name, number) in [("TERM", 15), ("INT", 2)] {
         let member = Member::alone(BINARY.as_ref());
-        member.start();
-        connected(&member).await;
+        launch(&member).await;
         send(name, member.pid());
         let status = member.ended().await;
         assert_eq!(status.signal(), Some(number), "SIG{name}: {status}");

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::BINARY;
-use super::connections::refused;
+use super::connections::{refused, refused_with};
 use super::daemon::{Member, Scratch};
 use super::data_dir::after_etcd;
 use super::load::Client as _;
-use super::typed::connected;
+use super::typed::launch;
 
 /// The content of all files below `folder`, except the lock.
 fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
@@ -69,32 +69,27 @@ async fn a_takeover_can_be_undone_until_a_client_writes() {
         assert!(said.contains(expected), "{said}");
     };
     refusal("etcd's files are not in");
-    member.start();
-    connected(&member).await;
+    launch(&member).await;
     refusal("detcd is running");
     member.stop().await;
     takeover("undo", &member).unwrap();
     assert!(files(&member.data_dir) == before, "{:?}", files(&member.data_dir).keys());
 
-    member.start();
-    connected(&member).await.put("k", "v").await.unwrap();
+    launch(&member).await.put("k", "v").await.unwrap();
     member.kill();
     refusal("has stored changes");
-    member.start();
-    assert!(connected(&member).await.get("k", 0).await.unwrap().is_some());
+    assert!(launch(&member).await.get("k", 0).await.unwrap().is_some());
 }
 
 #[tokio::test]
 async fn an_interrupted_undo_must_be_repeated() {
     let member = after_etcd();
     let before = files(&member.data_dir);
-    member.start();
-    connected(&member).await;
+    launch(&member).await;
     member.stop().await;
     fs::write(member.data_dir.join("member/undo"), "").unwrap();
     fs::remove_file(member.data_dir.join("member/state.redb")).unwrap();
-    let said = refused(&member, 1).await;
-    assert!(said.contains("run it again"), "{said}");
+    refused_with(&member, "run it again").await;
     takeover("undo", &member).unwrap();
     assert!(files(&member.data_dir) == before, "{:?}", files(&member.data_dir).keys());
 }

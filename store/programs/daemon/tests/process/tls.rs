@@ -14,7 +14,7 @@ use detcd_node::runtime::{Connection, Network as _};
 use detcd_node::tls::{Credentials, Dialer};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use super::connections::{KEEP_ALIVE, refused};
+use super::connections::{KEEP_ALIVE, refused_with};
 use super::daemon::{Cluster, Member, Scratch, eventually};
 use super::data_dir::after_etcd;
 use super::discovery::discovering;
@@ -375,13 +375,12 @@ async fn a_broken_file_is_named_and_nothing_is_created() {
     let pki = Pki::new();
     let member = member(&pki.flags("--")).with(&["--peer-auto-tls"]);
     fs::write(pki.path("server.key"), pki.ca.issue("other", &[]).key).unwrap();
-    let said = refused(&member, 1).await;
     let expected = format!(
         "{}: the key does not match the certificate in {}; use the key that it was issued for",
         pki.path("server.key"),
         pki.path("server.crt")
     );
-    assert!(said.contains(&expected), "{said}");
+    refused_with(&member, &expected).await;
     assert!(!member.data_dir.exists());
 }
 
@@ -391,8 +390,7 @@ async fn a_broken_file_is_found_before_the_takeover_from_etcd() {
     let mut member = after_etcd().with(&pki.flags("--")).with(&["--peer-auto-tls"]);
     member.scheme = "https";
     fs::write(pki.path("server.key"), "").unwrap();
-    let said = refused(&member, 1).await;
-    assert!(said.contains("server.key: the file is empty"), "{said}");
+    refused_with(&member, "server.key: the file is empty").await;
     for file in ["snap/db", "wal/0000000000000000-0000000000000000.wal"] {
         assert!(member.data_dir.join("member").join(file).exists(), "etcd can start again");
     }

@@ -21,6 +21,12 @@ pub(super) async fn connected(member: &Member) -> Typed {
     Typed { client: super::connections::connected(member).await }
 }
 
+/// Starts the member, and waits until it serves.
+pub(super) async fn launch(member: &Member) -> Typed {
+    member.start();
+    connected(member).await
+}
+
 fn row(kv: KeyValue) -> Row {
     Row {
         key: String::from_utf8(kv.key.to_vec()).unwrap(),
