@@ -8,7 +8,7 @@ use detcd_machine::{EventKind, Revision, Row};
 use detcd_runtime::Runtime;
 use detcd_watch::HistoryError;
 
-use super::{ReadError, State};
+use super::{ReadError, State, replaced_rows};
 
 /// About what the database stores for a row besides its key and value.
 const ROW_BYTES: u64 = 32;
@@ -48,15 +48,14 @@ impl HistoryUsage {
             }
             match state.events(self.revision + 1, last, sizes.chunk_rows, sizes.chunk_bytes).await {
                 Ok(batch) => {
-                    let events = batch.revisions.into_iter().flat_map(|(_, events)| events);
-                    for event in events.filter(|it| is_counted(&it.kv.key)) {
+                    self.revision = batch.through;
+                    for event in replaced_rows::changes(batch, &is_counted) {
                         self.unread.extend(event.prev);
                         if event.kind == EventKind::Delete {
                             self.tombstone_bytes += ROW_BYTES + event.kv.key.len() as u64;
                         }
                     }
                     self.unread.sort_unstable();
-                    self.revision = batch.through;
                 }
                 Err(HistoryError::Stopped) => return Err(ReadError::Replaced),
                 Err(_compacted) => {}

@@ -24,6 +24,7 @@ mod meter;
 mod prefix_usage;
 mod read;
 mod read_txn;
+mod replaced_rows;
 mod space;
 mod tickets;
 mod unavailable;

@@ -7,7 +7,7 @@ use detcd_budget::Account;
 use detcd_machine::{Chunk, EventKind, Range, RangeReader, Revision, Row};
 use detcd_runtime::Runtime;
 
-use super::{KeyValues, ReadError, State};
+use super::{KeyValues, ReadError, State, replaced_rows};
 
 const NO_END: &[u8] = &[0];
 
@@ -101,16 +101,14 @@ impl Count {
             // The events of the compacted revision have lost their previous rows.
             let is_whole = state.with_machine(|it| it.compact_revision()) <= self.revision;
             let (Ok(batch), true) = (batch, is_whole) else { return Ok(false) };
-            let events = batch.revisions.into_iter().flat_map(|(_, events)| events);
-            for event in events
-                .filter(|event| event.kv.key >= start && (end == NO_END || event.kv.key < end))
-            {
+            let is_inside = |key: &Bytes| key >= start && (end == NO_END || key < end);
+            (self.revision, self.sign) = (batch.through, -1);
+            for event in replaced_rows::changes(batch, is_inside) {
                 self.unread.extend(event.prev);
                 if event.kind == EventKind::Put {
                     self.bytes += size(&Row::Value(event.kv));
                 }
             }
-            (self.revision, self.sign) = (batch.through, -1);
         }
         self.unread.sort_unstable();
         Ok(true)

@@ -1,6 +1,6 @@
 //! Tests that a limited prefix cannot fill the database with its history (K51).
 
-use detcd_api::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest};
+use detcd_api::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest, TxnRequest};
 use detcd_testing::rng::Rng;
 use futures_util::future::join_all;
 
@@ -46,4 +46,22 @@ async fn rewrites_stop_at_half_of_the_quota_until_a_compaction() {
         let revision = deleted.into_inner().header.unwrap().revision;
         client.kv().compact(CompactionRequest { revision, physical: true }).await.unwrap();
     }
+}
+
+#[tokio::test]
+async fn a_value_that_its_own_transaction_deletes_counts_as_history() {
+    let member = member::start_with(|config| {
+        config.quota_backend_bytes = QUOTA as i64;
+        config.client_limits = vec!["prefix=a/ keys=1".parse().unwrap()];
+    })
+    .await;
+    let success =
+        vec![PutRequest::new("a/k", vec![0; 20_000]).into(), DeleteRangeRequest::all().into()];
+    let (client, txn) = (member.client(), TxnRequest { success, ..Default::default() });
+    let refusal = loop {
+        if let Err(refusal) = client.kv().txn(txn.clone()).await {
+            break refusal;
+        }
+    };
+    assert!(refusal.message().contains("prefix=a/ is limited to as much history"), "{refusal}");
 }
