@@ -1,5 +1,6 @@
 //! The `make-mirror` command.
 
+use std::collections::BTreeMap;
 use std::os::unix::ffi::OsStrExt as _;
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -133,7 +134,7 @@ async fn copy(
         // The changes of one revision belong in one transaction, if the limits allow it.
         let revision = |event: &Event| event.kv.as_ref().map_or(0, |kv| kv.mod_revision);
         for events in response.events.chunk_by(|one, next| revision(one) == revision(next)) {
-            target.write(events.iter().filter_map(|event| change(event, &names))).await?;
+            target.write(last_changes(events).filter_map(|event| change(event, &names))).await?;
         }
     }
 }
@@ -187,6 +188,15 @@ async fn read(from: &mut Session, request: &RangeRequest) -> Result<RangeRespons
         notice!("Warning: the source does not answer ({reason}); reconnecting");
         from.recover().await?;
     }
+}
+
+/// The last event of each key. A deletion without an end lets a transaction change a key twice, but the destination
+/// would refuse those two changes as duplicates.
+fn last_changes(events: &[Event]) -> impl Iterator<Item = &Event> {
+    let keys = events.iter().map(|event| event.kv.as_ref().map(|kv| &kv.key));
+    let last: BTreeMap<_, _> = keys.clone().zip(0_usize..).collect();
+    let places = keys.enumerate().filter(move |(place, key)| last[key] == *place);
+    places.map(|(place, _)| &events[place])
 }
 
 fn change(event: &Event, names: &PrefixMap) -> Option<RequestOp> {

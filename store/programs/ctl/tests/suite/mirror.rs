@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use detcd_api::etcdserverpb::{DeleteRangeRequest, PutRequest, TxnRequest};
 use detcd_node::runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime;
 
@@ -44,6 +45,14 @@ async fn keys_and_changes_are_copied_under_another_prefix() {
         run(&endpoints[0], &["put", "a/00", "new"]).await;
         run(&endpoints[0], &["del", "a/01", "a/30", "--range"]).await;
         until(&endpoints[1], &["get", "", "--from-key"], "b/00\nnew\n").await;
+        let success = vec![
+            PutRequest::new("a/00", "newer").into(),
+            PutRequest::new("a/01", "gone at once").into(),
+            DeleteRangeRequest { range_end: "\0".into(), ..DeleteRangeRequest::key("a/01") }.into(),
+        ];
+        let source = detcd_embed::connect(&endpoints[0]).await.unwrap();
+        source.kv().txn(TxnRequest { success, ..Default::default() }).await.unwrap();
+        until(&endpoints[1], &["get", "", "--from-key"], "b/00\nnewer\n").await;
         // The destination restarts, and the mirror connects again.
         let _to = to.restarted().await;
         run(&endpoints[0], &["put", "a/02", "late"]).await;

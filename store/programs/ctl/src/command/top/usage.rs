@@ -53,17 +53,22 @@ impl Usage {
         self.groups.entry(group.filter(|_| fits)).or_default()
     }
 
-    /// Updates the totals for a watch event. Returns `None` if the size of the key's previous value is unknown, because
-    /// that value has been compacted.
-    fn apply(&mut self, grouping: &Grouping, event: &Event) -> Option<()> {
-        let (kv, is_put) = (event.kv.as_ref()?, event.r#type() == EventType::Put);
-        let totals = self.totals(grouping, &kv.key);
-        totals.writes += 1;
-        if is_put {
-            totals.add(kv, 1);
-        }
-        if !is_put || kv.version > 1 {
-            totals.add(event.prev_kv.as_ref()?, -1);
+    /// Updates the totals for the events of whole revisions. Returns `None` if the size of a key's previous value is
+    /// unknown, because that value has been compacted.
+    fn apply(&mut self, grouping: &Grouping, events: &[Event]) -> Option<()> {
+        // `prev_kv` is the value before the whole transaction, which may put a key and then delete it.
+        let mut written = BTreeMap::new();
+        for event in events {
+            let (kv, is_put) = (event.kv.as_ref()?, event.r#type() == EventType::Put);
+            let totals = self.totals(grouping, &kv.key);
+            totals.writes += 1;
+            if !is_put || kv.version > 1 {
+                totals.add(written.remove(&kv.key).or(event.prev_kv.as_ref())?, -1);
+            }
+            if is_put {
+                totals.add(kv, 1);
+                written.insert(&kv.key, kv);
+            }
         }
         Some(())
     }
@@ -143,9 +148,7 @@ impl Tracker {
                 return Err(Failure::error(response.cancel_reason));
             }
             if let Ok(usage) = &mut *self.state() {
-                let applied =
-                    response.events.iter().try_for_each(|event| usage.apply(&self.grouping, event));
-                applied.ok_or_else(compacted)?;
+                usage.apply(&self.grouping, &response.events).ok_or_else(compacted)?;
             }
         }
     }
@@ -185,10 +188,38 @@ mod tests {
         let r#type = EventType::Delete.into();
         for number in [0, 1, PREFIXES_MAX] {
             let event = Event { r#type, kv: Some(kv(number)), prev_kv: Some(kv(number)) };
-            usage.apply(&grouping, &event).unwrap();
+            usage.apply(&grouping, &[event]).unwrap();
             usage.take();
         }
         assert_eq!((usage.groups.len(), usage.groups[&None].keys), (PREFIXES_MAX + 1, 1));
-        assert_eq!(usage.apply(&grouping, &Event { r#type, kv: Some(kv(2)), prev_kv: None }), None);
+        assert_eq!(
+            usage.apply(&grouping, &[Event { r#type, kv: Some(kv(2)), prev_kv: None }]),
+            None
+        );
+    }
+
+    #[test]
+    fn a_transaction_may_put_a_key_and_delete_it() {
+        let grouping = Grouping { prefix: Vec::new(), depth: 1 };
+        let kv = |value: &'static str, version| KeyValue {
+            key: "a/k".into(),
+            value: value.into(),
+            version,
+            ..Default::default()
+        };
+        for (prev_kv, version) in [(None, 1), (Some(kv("old", 1)), 2)] {
+            let mut usage = Usage::new();
+            prev_kv.iter().for_each(|it| usage.totals(&grouping, b"a/k").add(it, 1));
+            let event = |kind: EventType, kv| Event {
+                r#type: kind.into(),
+                kv: Some(kv),
+                prev_kv: prev_kv.clone(),
+            };
+            let events =
+                [event(EventType::Put, kv("longer", version)), event(EventType::Delete, kv("", 0))];
+            usage.apply(&grouping, &events).unwrap();
+            let Totals { keys, bytes, writes } = *usage.totals(&grouping, b"a/k");
+            assert_eq!((keys, bytes, writes), (0, 0, 2));
+        }
     }
 }
