@@ -11,11 +11,12 @@ use tonic::{Code, Status};
 
 use super::record::decode;
 use super::{
-    Call, Calls, Credential, Position, Timeline, check_locks, check_proxy, check_tokens,
-    check_watches, health,
+    Call, Calls, ClientLimit, Credential, Position, Timeline, check_limits, check_locks,
+    check_proxy, check_tokens, check_watches, health,
 };
 use crate::history::Micros;
 use crate::model::{Accounts, Answer, Command, Effect, Requester, Store, is_from_proxy};
+use crate::workload::is_beyond_limit;
 
 /// A member checks these against its own state, without a read index.
 const LOCAL_REFUSALS: [Error; 7] = [
@@ -32,6 +33,13 @@ const CHECKED_EARLY: [&str; 5] =
     ["LeaseGrant", "LeaseKeepAlive", "LeaseTimeToLive", "Alarm", "Status"];
 /// A call of these methods can fail with these errors after its permission was checked.
 const LATE_REFUSALS: [Error; 2] = [Error::NoSpace, Error::LeaseExist];
+/// No state of the model decides these. Other checkers find the causes of a refused token and of CORRUPT.
+pub(super) const UNJUDGED: [Error; 4] = [
+    Error::InvalidAuthToken,
+    Error::AuthOldRevision,
+    Error::Corrupt,
+    Error::NotSupportedForLearner,
+];
 const REPORT_DELAY: Micros = 1_000_000;
 /// In seconds. A member raises a lower TTL to its minimum, which is at most this.
 const TTL_MIN_MAX: i64 = 10;
@@ -46,6 +54,8 @@ pub struct Options {
     pub walk_time: Micros,
     /// Whether a write may be refused for the quota before there is an alarm.
     pub has_quota: bool,
+    /// A limit that all members have, and that only the callers reach.
+    pub limit: Option<ClientLimit>,
     /// Whether a call may be refused because other calls use up the memory budget.
     pub may_lack_memory: bool,
     /// How long a simple token may be idle. A signed token is valid for twice this time.
@@ -100,6 +110,7 @@ pub fn check(timeline: &Timeline, calls: &Calls, options: &Options) -> Option<Pr
             .and_then(|()| check_tokens::check_refusal(timeline, call, options))
             .and_then(|()| check_proxy::check(timeline, &recorded.calls, call, options))
             .and_then(|()| check_locks::check(timeline, call, options))
+            .and_then(|()| check_limits::check(timeline, &recorded.calls, call, options.limit))
             .and_then(|()| check_quorum(call, options))
             .and_then(|()| check_service(call, options));
         let time = || format!("the call took {} µs", call.end.time - call.begin.time);
@@ -219,15 +230,10 @@ impl<'a> Open<'a> {
         let error = answer.err().and_then(Error::from_status);
         let is_judged = match (answer, error) {
             (Ok(_), _) => true,
-            (Err(status), _) if is_outage(status) => false,
+            (Err(status), _) if is_outage(status) || is_beyond_limit(status.message()) => false,
             (_, Some(Error::NoSpace)) if options.has_quota => false,
-            // A member may forget tokens. Another checker finds the cause of CORRUPT.
-            (_, Some(Error::InvalidAuthToken | Error::AuthOldRevision | Error::Corrupt)) => false,
-            (_, Some(Error::NotSupportedForLearner)) => false,
+            (_, Some(error)) if UNJUDGED.contains(&error) => false,
             (_, Some(Error::PermissionDenied | Error::UserEmpty)) => true,
-            (_, Some(Error::ElectionNoLeader)) => true,
-            // `Campaign` fails like this if its key is replaced between two of its steps.
-            (_, Some(Error::ElectionNotLeader)) => call.method.name() == "Proclaim",
             _ => Store::knows_refusals(call.method.name()),
         };
         let is_local =
@@ -354,11 +360,16 @@ pub(super) fn command_of(call: &Call) -> Command {
 }
 
 /// Whether a fault explains the error. The outcome of such a call is unknown.
-fn is_outage(status: &Status) -> bool {
-    match (Error::from_status(status), status.code()) {
+pub(super) fn is_outage(status: &Status) -> bool {
+    let error = Error::from_status(status);
+    // Locks and elections replace every code by `Unknown`.
+    match (error, error.map_or(status.code(), Error::code)) {
         (_, Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled) => true,
         (Some(error), _) => error == Error::RequestTooManyRequests,
-        (None, code) => [Code::Unknown, Code::Internal, Code::ResourceExhausted].contains(&code),
+        (None, Code::Unknown | Code::Internal | Code::ResourceExhausted) => {
+            !is_beyond_limit(status.message())
+        }
+        (None, _) => false,
     }
 }
 
@@ -434,7 +445,7 @@ fn check_service(call: &Call, options: &Options) -> Result<(), String> {
     // A renewal polls while the lease begins or ends.
     let (method, may_wait) = (call.method.name(), ["Compact", "LeaseKeepAlive"]);
     let is_quick = Store::knows_refusals(method) && !may_wait.contains(&method)
-        || ["Unlock", "Proclaim", "Resign", "Leader", "Status", "MemberList"].contains(&method);
+        || ["Status", "MemberList"].contains(&method);
     let walks = ["Range", "RangeStream", "DeleteRange", "Txn", "Leader"].contains(&method);
     let limit = options.latency_max.max(if walks { options.walk_time } else { 0 });
     match &call.answer {

@@ -2,9 +2,12 @@
 
 use std::ops::RangeInclusive;
 
+use detcd_api::Error;
+use detcd_api::etcdserverpb::AlarmType;
 use detcd_api::v3electionpb::{CampaignRequest, CampaignResponse, LeaderKey};
 use detcd_api::v3lockpb::LockResponse;
 
+use super::check::{UNJUDGED, is_outage};
 use super::record::decode;
 use super::{Call, Moment, Options, Position, Timeline};
 use crate::history::{Blob, KeyValue, lock_key};
@@ -27,7 +30,12 @@ pub(super) fn check(timeline: &Timeline, call: &Call, options: &Options) -> Resu
     let checked = match &call.answer {
         Some(Ok(response)) if method == "Lock" => waiter.check_lock(&decode(response), during),
         Some(Ok(response)) => waiter.check_campaign(request, decode(response), during),
-        Some(Err(_)) => Ok(()),
+        Some(Err(status)) => match Error::from_status(status).filter(|_| !is_outage(status)) {
+            Some(error) if !waiter.has_cause(error, request.lease, timeline, call, options) => {
+                return Err(format!("fails with \"{}\"", status.message()));
+            }
+            _ => Ok(()),
+        },
         None => waiter.check_abandoned(timeline, call, options),
     };
     checked.map_err(String::from)
@@ -80,6 +88,35 @@ impl Waiter<'_> {
         // As in etcd, a candidate succeeds even if its key is gone by then.
         let leads = |at| self.at(at).is_none_or(is_returned) && !self.has_predecessor(rev, at);
         require((entered..=*during.end()).any(leads), "succeeds before its turn")
+    }
+
+    /// Whether some step of the call can have met this error.
+    fn has_cause(
+        &self,
+        error: Error,
+        lease: i64,
+        timeline: &Timeline,
+        call: &Call,
+        options: &Options,
+    ) -> bool {
+        let moments = timeline.between(call.begin.local, call.end.committed);
+        let mut tables = moments.iter().map(|moment| &moment.tables);
+        match (call.method.name(), error) {
+            ("Lock", Error::SessionExpired) | ("Campaign", Error::ElectionNotLeader) => {
+                let keys = revisions(moments).map(|at| self.at(at).map(|kv| kv.create_revision));
+                let mut since = keys.skip_while(Option::is_none);
+                since.next().is_some_and(|first| since.any(|created| created != first))
+            }
+            (_, Error::LeaseNotFound) => tables.any(|it| !it.leases.contains_key(&lease)),
+            (_, Error::Compacted) => moments[0].compacted < moments[moments.len() - 1].compacted,
+            (_, Error::NoSpace) => {
+                options.has_quota
+                    || tables.any(|it| it.alarms.iter().any(|alarm| alarm.0 == AlarmType::Nospace))
+            }
+            // The model judges these, as for every other method.
+            (_, Error::PermissionDenied | Error::UserEmpty) => true,
+            _ => UNJUDGED.contains(&error),
+        }
     }
 
     /// In a healthy cluster, a call ends when its turn comes, and deletes its key when its client leaves.

@@ -7,6 +7,7 @@
 mod bulk_write;
 mod caller;
 mod check;
+mod check_limits;
 mod check_locks;
 mod check_proxy;
 mod check_tokens;
@@ -38,6 +39,7 @@ use tonic::Status;
 
 pub use self::caller::Caller;
 pub use self::check::{Options, Problem, check};
+pub use self::check_limits::{ClientLimit, LimitSubject, Resource};
 pub use self::generate::{PASSWORDS, draw_request};
 pub use self::limits::Limits;
 pub use self::offline::Offline;

@@ -366,6 +366,53 @@ fn a_waiting_call_ends_with_its_turn_or_deletes_its_key() {
 }
 
 #[test]
+fn a_refusal_of_a_lock_or_an_election_needs_its_cause() {
+    for (method, error, indexes, is_right) in [
+        ("Lock", Error::SessionExpired, [1, 7], true),
+        ("Lock", Error::SessionExpired, [1, 6], false),
+        ("Lock", Error::ElectionNotLeader, [1, 7], false),
+        ("Campaign", Error::ElectionNotLeader, [1, 7], true),
+        ("Campaign", Error::LeaseNotFound, [1, 2], true),
+        ("Campaign", Error::NoSpace, [1, 2], false),
+        ("Campaign", Error::Compacted, [1, 2], false),
+        ("Unlock", Error::KeyNotFound, [1, 2], false),
+        ("Unlock", Error::NoLeader, [1, 2], true),
+    ] {
+        let answer = Some(Err(Status::unknown(error.message())));
+        let call = Call { answer, ..call(method, &second_waiter(""), indexes, Ok(())) };
+        assert_eq!(two_waiters().accepts(call), is_right, "{method} {error:?} {indexes:?}");
+    }
+}
+
+#[test]
+fn a_client_limit_refuses_exactly_the_writes_beyond_it() {
+    let mut cluster = Cluster::with_two_puts();
+    let request = PutRequest::new("ab", "1");
+    cluster.commit("Put", &request);
+    let mut passed =
+        call("Put", &request, [2, 3], Ok(PutResponse { header: header(4), prev_kv: None }));
+    passed.begin.local = 2;
+    let answer = Some(Err(Status::resource_exhausted("delete keys, or raise --client-limits")));
+    let refused = Call { answer, end: at(2), ..passed.clone() };
+    for (resource, max, has_room) in [
+        (Resource::Keys, 1, false),
+        (Resource::Keys, 2, true),
+        (Resource::Bytes, 4, false),
+        (Resource::Bytes, 5, true),
+    ] {
+        let limit = Some(ClientLimit { subject: LimitSubject::Prefix("a"), resource, max });
+        let accepts = |calls: &[&Call]| {
+            let calls = calls.iter().copied().cloned().collect();
+            let options = Options { limit, ..Options::default() };
+            cluster.judge_with(Recorded { calls, ..Recorded::default() }, &options).is_none()
+        };
+        assert_eq!((accepts(&[&passed]), accepts(&[&refused])), (has_room, !has_room), "{limit:?}");
+        assert!(accepts(&[&refused, &refused]), "another write is in flight");
+    }
+    assert!(!cluster.accepts(refused));
+}
+
+#[test]
 fn the_leader_of_an_election_is_its_oldest_key() {
     let request = LeaderRequest { name: "l".into() };
     for (index, is_right) in [(3, false), (4, true)] {

@@ -55,7 +55,7 @@ pub use self::membership::{Ask, Asked, Operator};
 pub use self::mix::Mix;
 pub use self::plan::Workload;
 pub use self::recorder::{Recorder, SavedSnapshot, Tally};
-pub use self::refusal::{End, end_of};
+pub use self::refusal::{End, end_of, is_beyond_limit};
 pub use self::rounds::{RealWorld, Round, Rounds};
 pub use self::session::Session;
 pub use self::start_clients::{ClientSetup, Tasks};

@@ -18,10 +18,16 @@ pub enum End {
 /// other error, the request may have taken effect.
 pub fn end_of(status: &Status) -> End {
     let text = status.message().to_owned();
-    match Error::from_status(status).and_then(refusal) {
+    let limited = is_beyond_limit(&text).then_some(RefusalKind::NotServed);
+    match Error::from_status(status).and_then(refusal).or(limited) {
         Some(kind) => End::Fail(Refusal { kind, text }),
         None => End::Info(Info { kind: silence(status), text }),
     }
+}
+
+/// Whether an error says that the write has more keys or bytes than `--client-limits` allows.
+pub fn is_beyond_limit(message: &str) -> bool {
+    message.contains("delete keys, or raise --client-limits")
 }
 
 /// The outcome of a failed multi-step request, such as `Lock`. Always unknown, because earlier steps may have taken

@@ -15,9 +15,6 @@ use super::{Command, Requester, Store};
 use crate::history::{self, Blob, Response, lock_key, lock_prefix};
 use crate::workload::{convert, requests};
 
-pub(super) const METHODS: [&str; 6] =
-    ["Lock", "Unlock", "Campaign", "Proclaim", "Resign", "Leader"];
-
 impl Store {
     /// `Lock` and `Campaign` take several steps, so one state decides only their permissions.
     pub(super) fn wait_for_turn(&self, command: &Command) -> Answer {

@@ -235,8 +235,8 @@ impl Store {
 
     /// Whether the model knows every reason to refuse this method. Of the others, it knows at least who may call them.
     pub(crate) fn knows_refusals(method: &str) -> bool {
-        let others = ["Check", "List", "Watch"];
-        ![&FOR_ROOT[..], &FOR_USERS, &locks::METHODS, &others].iter().any(|it| it.contains(&method))
+        let others = ["Check", "List", "Watch", "Lock", "Campaign"];
+        ![&FOR_ROOT[..], &FOR_USERS, &others].iter().any(|it| it.contains(&method))
     }
 
     fn refused_by(&self, alarm: AlarmType, error: Error) -> Option<Error> {

@@ -12,7 +12,7 @@ use sim::cluster::{CERTIFICATE_USER, Record};
 use crate::plan::{Actor, ClusterPlan, Plan, Proxy, RequestNumber};
 use crate::run::checks::findings::{DETAILS, Findings};
 use crate::run::checks::healthy_cluster::LATENCY_MAX;
-use crate::run::cluster::config::{has_small_budget, orders_reads, token_ttl};
+use crate::run::cluster::config::{client_limit, has_small_budget, orders_reads, token_ttl};
 use crate::run::cluster::members::Members;
 use crate::run::model_log::ModelLog;
 use crate::workload::{ClientSetup, Machine, Tasks};
@@ -126,6 +126,7 @@ impl Callers {
             may_lack_memory: has_bulk && has_small_budget(&members.world, &plan.cluster),
             walk_time: micros(walk_time(&plan.cluster)),
             has_quota: plan.sets_quota(),
+            limit: client_limit(&members.world, &plan.cluster),
             token_ttl: token_ttl(&members.world, &plan.cluster).map(micros),
             state_loads: state_loads(members),
             has_true_clocks: !plan.moves_clocks(),

@@ -7,6 +7,7 @@ use detcd_api::etcdserverpb::{PutRequest, RangeRequest};
 use detcd_backup_policy::changes::{Moment, Remedy, Replay, Undo};
 use jepsen_like::calls::Log;
 use jepsen_like::model::{Span, Store};
+use jepsen_like::workload::is_beyond_limit;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
@@ -62,11 +63,11 @@ pub(crate) async fn run(site: SimulatedSite, log: ModelLog, mut dice: Dice) -> C
         }));
         expected
     });
-    plan()
-        .await?
-        .apply::<SimRuntime>(&replay, &client, patience)
-        .await
-        .map_err(Trouble::Violation)?;
+    let applied = plan().await?.apply::<SimRuntime>(&replay, &client, patience).await;
+    applied.map_err(|error| match is_beyond_limit(&error) {
+        true => Trouble::Unsuitable,
+        false => Trouble::Violation(error),
+    })?;
     let (found, left) = (present(), plan().await?.count());
     require(found == expected && left == 0, || {
         format!(

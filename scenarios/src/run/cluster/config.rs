@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use detcd_node::config::{AuthToken, JwtOptions, Retention};
+use jepsen_like::calls::{ClientLimit, LimitSubject, Resource};
 use sim::World;
 use sim::cluster::ClusterConfig;
 use sim::random::{Key, Stream};
@@ -69,6 +70,20 @@ pub(crate) fn orders_reads(world: &World, plan: &ClusterPlan) -> bool {
     plan.proxy == Some(Proxy::Grpc) && plan.members > 1 && is_drawn(world, "ordered reads")
 }
 
+/// A limit refuses many writes of the callers, so few runs have one. Other actors must avoid its prefix and its user,
+/// or expect refusals.
+pub(crate) fn client_limit(world: &World, plan: &ClusterPlan) -> Option<ClientLimit> {
+    let mut dice = Dice::new(world.streams().source(Stream::Fault, "client limit"));
+    let subject = *dice.pick(&[LimitSubject::Prefix("a"), LimitSubject::User("user-1")]);
+    let (resource, max) = match dice.percent(50) {
+        true => (Resource::Keys, *dice.pick(&[0, 1, 3, 20])),
+        false => (Resource::Bytes, *dice.pick(&[4, 10, 100, 5_000])),
+    };
+    // Under a quota, it would also limit the history.
+    let is_set = plan.has(Actor::Callers) && plan.quota == 0 && dice.percent(20);
+    is_set.then_some(ClientLimit { subject, resource, max })
+}
+
 /// True for half of the seeds.
 fn is_drawn(world: &World, name: &str) -> bool {
     world.streams().draw(Stream::Fault, Key::of(name)).below(2) == 0
@@ -129,5 +144,7 @@ pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
         let mut dice = Dice::new(world.streams().source(Stream::Fault, "extreme settings"));
         extreme_settings::draw(&mut dice, &mut config.member, plan.speeds.is_default());
     }
+    let limit = client_limit(world, plan).map(|it| it.to_string().parse());
+    config.member.client_limits.extend(limit.transpose().expect("the limit is valid"));
     config
 }

@@ -13,8 +13,8 @@ pub(crate) const CATCH_UP_MAX: u64 = 70;
 /// No run reaches these limits, but members count the keys, bytes and requests for them.
 const CLIENT_LIMITS: [&str; 4] = [
     "prefix=k keys=1000000",
-    "prefix=a bytes=1000000000 rate=1000000",
-    "user=user-1 bytes=18446744073709551615 keys=18446744073709551615",
+    "prefix=b bytes=1000000000 rate=1000000",
+    "user=user-2 bytes=18446744073709551615 keys=18446744073709551615",
     "user=root rate=18446744073709551615",
 ];
 const HUGE: usize = usize::MAX;

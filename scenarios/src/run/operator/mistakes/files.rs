@@ -21,19 +21,19 @@ impl CarelessOperator {
         self.cluster().kill(follower);
         let files = self.files(follower);
         self.cluster().restart(follower);
-        self.write_some(&[leader], "after the copy").await;
+        self.write_some(&[leader], "newer than the copy").await;
         for member in voters.iter().copied().chain([follower]) {
-            self.write(member, "after the copy").await?;
+            self.write(member, "newer than the copy").await?;
         }
         self.restart_on(follower, &files).await;
-        self.converges(&voters, &before, "after the copy").await
+        self.converges(&voters, &before, "newer than the copy").await
     }
 
     /// The copy is taken while the leader runs, like a snapshot of its machine. The copy has the leader's current term.
     async fn roll_back_leader(&mut self, leader: usize) -> Checked {
         let (before, voters, files) = (self.keys(leader)?, self.voters(), self.files(leader));
-        self.write_some(&[leader], "after the copy").await;
-        self.write(leader, "after the copy").await?;
+        self.write_some(&[leader], "newer than the copy").await;
+        self.write(leader, "newer than the copy").await?;
         // A voter that lacks committed entries could elect the rolled-back member, as with a lost disk.
         let last = |member: usize| {
             // A snapshot raises only the applied index.
@@ -44,7 +44,7 @@ impl CarelessOperator {
         self.wait_until(self.limit, have_all).await;
         require(have_all(), || "the voters do not catch up with their leader".to_owned())?;
         self.restart_on(leader, &files).await;
-        self.converges(&voters, &before, "after the copy").await
+        self.converges(&voters, &before, "newer than the copy").await
     }
 
     /// The follower refuses another member's files. With missing files, it refuses to start or catches up.
@@ -60,11 +60,13 @@ impl CarelessOperator {
         if is_foreign {
             files.extend(self.files(leader).into_iter().filter(|(name, _)| name.starts_with(part)));
         }
-        self.write(leader, "after the mix-up").await?;
+        self.write(leader, "newer than the mix-up").await?;
         self.restart_on(follower, &files).await;
         let has_stopped = || !self.members.is_up(follower);
-        self.wait_until(self.limit, || has_stopped() || self.has(follower, "after the mix-up"))
-            .await;
+        self.wait_until(self.limit, || {
+            has_stopped() || self.has(follower, "newer than the mix-up")
+        })
+        .await;
         self.wait_until(ATTEMPT, has_stopped).await;
         if has_stopped() {
             self.restart_on(follower, &own).await;
@@ -73,7 +75,7 @@ impl CarelessOperator {
                 format!("member {follower} runs with `{part}*` of member {leader}")
             })?;
         }
-        self.converges(&voters, &before, "after the mix-up").await
+        self.converges(&voters, &before, "newer than the mix-up").await
     }
 
     /// The other voters are a quorum without the follower.

@@ -148,7 +148,7 @@ impl Takeover {
         let clear = tail::alarm(AlarmAction::Deactivate);
         accepted("clearing the alarm", client.maintenance().alarm(clear)).await?;
         let mut kv = client.kv();
-        accepted("a put", kv.put(PutRequest::new("after", ""))).await?;
+        accepted("a put", kv.put(PutRequest::new("taken over", ""))).await?;
         // A mistake may follow, and its checks expect that all members have this key.
         for member in self.members.all() {
             self.await_service(member).await?;
