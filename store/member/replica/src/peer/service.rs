@@ -21,7 +21,7 @@ use openraft_rt::WatchReceiver;
 use prost::Message;
 use tokio::sync::Mutex;
 use tonic::metadata::MetadataMap;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::admission::{Admission, Envelope, starting};
 use super::append_requests::AppendRequests;
@@ -196,10 +196,8 @@ impl<R: Runtime> PeerService<R> {
         caller: &Caller,
         request: peer::ForwardRequest,
     ) -> peer::ForwardReply {
-        let unknown = codec::error_to_peer(&LeaderError::LeadershipLost);
-        let (id, result) = (request.id, Some(peer::forward_reply::Result::Error(unknown.into())));
-        let reply = self.propose(caller, request).await;
-        reply.map_or(peer::ForwardReply { id, index: 0, result }, Response::into_inner)
+        let (id, reply) = (request.id, self.propose(caller, request).await);
+        reply.map_or(failed_forward(id, &LeaderError::LeadershipLost), Response::into_inner)
     }
 
     async fn propose(
@@ -209,7 +207,14 @@ impl<R: Runtime> PeerService<R> {
     ) -> Result<Response<peer::ForwardReply>, Status> {
         use peer::forward_reply::Result as Reply;
         let addresses = (request.cluster_id, request.recipient, request.sender);
-        let member = self.admit_counted(caller, addresses, &request)?;
+        let member = match self.admit_counted(caller, addresses, &request) {
+            // A member can be elected while it starts. After a status, the sender could not tell whether the command
+            // was executed, and would wait until its timeout.
+            Err(status) if status.code() == Code::Unavailable => {
+                return Ok(Response::new(failed_forward(request.id, &LeaderError::NotLeader)));
+            }
+            admitted => admitted?,
+        };
         let proposal = Proposal::received(&request.command);
         // An undecodable command must not enter the log, because it could not be applied.
         let (_, command) = proposal.decoded().map_err(malformed)?;
@@ -236,14 +241,15 @@ impl<R: Runtime> PeerService<R> {
                     result: Some(Reply::Outcome(convert::outcome_to_peer(&answer))),
                 }
             }
-            Err(error) => peer::ForwardReply {
-                id: request.id,
-                index: 0,
-                result: Some(Reply::Error(codec::error_to_peer(&error).into())),
-            },
+            Err(error) => failed_forward(request.id, &error),
         };
         self.reply(request.sender, reply)
     }
+}
+
+fn failed_forward(id: u64, error: &LeaderError) -> peer::ForwardReply {
+    let result = peer::forward_reply::Result::Error(codec::error_to_peer(error).into());
+    peer::ForwardReply { id, index: 0, result: Some(result) }
 }
 
 /// For calls that this member answers from its own state, on behalf of the caller's client.
@@ -515,6 +521,6 @@ mod tests {
         let reply = service(true).describe(ask()).await.expect("a founder answers").into_inner();
         assert_eq!((reply.cluster_id, reply.member_id, reply.established), (7, 1, false));
         let refused = service(false).describe(ask()).await.expect_err("it has not recovered");
-        assert_eq!(refused.code(), tonic::Code::Unavailable);
+        assert_eq!(refused.code(), Code::Unavailable);
     }
 }

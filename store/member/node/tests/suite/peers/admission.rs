@@ -1,10 +1,12 @@
 //! Whose calls a member admits, and how it learns that its peers admit it no longer.
 
 use detcd_api::peer::entry::Payload;
-use detcd_api::peer::{ForwardRequest, Vote};
+use detcd_api::peer::{ForwardReply, ForwardRequest, Vote, forward_reply};
 use detcd_machine::{Command, Put, Requester, Txn, TxnOp};
+use detcd_node::bootstrap::STARTING;
 use detcd_node::observer::Observation;
-use detcd_node::raft::codec::{decode_command, encode_command};
+use detcd_node::raft::codec::{decode_command, encode_command, error_to_peer};
+use detcd_node::raft::leader_ops::LeaderError;
 use detcd_node::raft::peers::REMOVED;
 use detcd_node::state::Lineage;
 use tonic::{Code, Status};
@@ -144,6 +146,27 @@ fn the_peer_port_serves_no_clients_and_proposes_no_invalid_command() {
             let refusal = peer.call::<()>("Forward", request).await.unwrap_err();
             assert_eq!(refusal.code(), Code::InvalidArgument);
         }
+    });
+}
+
+#[test]
+fn a_starting_member_says_that_it_has_not_executed_a_forwarded_command() {
+    simulate(0..1, async |op, _| {
+        settle(op).await;
+        let (peer, sender) = (ScriptedPeer::new(op, 2, op.id(1)), op.id(1));
+        op.kill(2);
+        // The check at the start waits for the hash of the paused member.
+        op.host(3).pause();
+        op.restart_founder_with(2, |it| it.initial_corrupt_check = true);
+        wait(100).await;
+        let (cluster_id, recipient) = (peer.cluster_id, peer.recipient);
+        let request = ForwardRequest { cluster_id, recipient, sender, ..Default::default() };
+        let refusal = forward_reply::Result::Error(error_to_peer(&LeaderError::NotLeader).into());
+        for method in ["Forward", "ForwardMany"] {
+            let reply: ForwardReply = peer.call(method, request.clone()).await.unwrap();
+            assert_eq!(reply.result.as_ref(), Some(&refusal), "{method}");
+        }
+        assert_eq!(peer.send("Progress", None).await.unwrap_err().message(), STARTING);
     });
 }
 
