@@ -195,7 +195,7 @@ async fn g51_id_can_be_used_again_after_cancel() {
 
 #[tokio::test]
 async fn g52_a_reset_request_stream_ends_with_watch_canceled() {
-    let (world, mut client) = watching(key("a")).await;
+    let (_world, mut client) = watching(key("a")).await;
     client.break_off(Status::cancelled("reset"));
     let status = client.end().await;
     assert_eq!((status.code(), status.message()), (Code::Cancelled, "etcdserver: watch canceled"));
