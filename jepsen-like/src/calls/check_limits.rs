@@ -76,10 +76,9 @@ pub(super) fn check(
         let growth = limit.growth(call, |key| Some(sizes.get(key)?.most));
         let counted =
             sizes.iter().filter(|(key, _)| accounts.iter().all(|it| limit.counts(key, it)));
-        // A member ignores credentials while authentication is disabled.
-        let applies = matches!(limit.subject, LimitSubject::Prefix(_))
-            || accounts.iter().all(|it| it.is_enabled);
-        applies && growth > 0 && counted.map(|(_, it)| it.least).sum::<usize>() + growth > limit.max
+        accounts.iter().all(|it| limit.applies(it))
+            && growth > 0
+            && counted.map(|(_, it)| it.least).sum::<usize>() + growth > limit.max
     };
     let is_reached = |limit: ClientLimit| {
         let (sizes, accounts) = (limit.sizes(keys, first, last), accounts());
@@ -88,7 +87,9 @@ pub(super) fn check(
             sizes.iter().filter(|(key, _)| accounts.iter().any(|it| limit.counts(key, it)));
         let others = calls.iter().filter(|other| may_be_in_flight(other, call));
         let added = growth + others.map(|other| limit.growth(other, |_| None)).sum::<usize>();
-        growth > 0 && counted.map(|(_, it)| it.most).sum::<usize>() + added > limit.max
+        accounts.iter().any(|it| limit.applies(it))
+            && growth > 0
+            && counted.map(|(_, it)| it.most).sum::<usize>() + added > limit.max
     };
     match &call.answer {
         Some(Ok(_)) if limit.zip(revision_of_put(call)).is_some_and(is_exceeded) => {
@@ -109,6 +110,11 @@ impl ClientLimit {
             Resource::Keys => 1,
             Resource::Bytes => key.as_bytes().len() + value.as_bytes().len(),
         }
+    }
+
+    /// A member ignores credentials while authentication is disabled.
+    fn applies(&self, accounts: &Accounts) -> bool {
+        accounts.is_enabled || matches!(self.subject, LimitSubject::Prefix(_))
     }
 
     fn counts(&self, key: &Blob, accounts: &Accounts) -> bool {
