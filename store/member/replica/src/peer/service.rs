@@ -208,8 +208,8 @@ impl<R: Runtime> PeerService<R> {
         use peer::forward_reply::Result as Reply;
         let addresses = (request.cluster_id, request.recipient, request.sender);
         let member = match self.admit_counted(caller, addresses, &request) {
-            // A member can be elected while it starts. After a status, the sender could not tell whether the command
-            // was executed, and would wait until its timeout.
+            // For example, a member can be elected while it starts. Nothing was proposed yet, so the sender may retry.
+            // After a gRPC error, it would not know that, and would wait until its timeout.
             Err(status) if status.code() == Code::Unavailable => {
                 return Ok(Response::new(failed_forward(request.id, &LeaderError::NotLeader)));
             }
