@@ -113,6 +113,11 @@ pub struct Faults {
 }
 
 impl Faults {
+    /// The true time at which stalls and slowdowns end, if they have a limit.
+    pub fn slow_until(&self) -> Option<Duration> {
+        self.slow_until.map(Duration::from_nanos)
+    }
+
     /// Removes the stall and the slowdown if their time is over.
     pub(super) fn expire(&mut self, now: u64) {
         if self.slow_until.is_some_and(|until| until <= now) {

@@ -158,7 +158,9 @@ fn settle(members: &Members, armed: &ArmedFault) {
     members.steps.count_executed(kind);
     match effect {
         Effect::Fails => {
-            let until = members.world.true_time() + NOTICE;
+            // A stall delays the error of the failed call.
+            let slow_until = members.host(member).disk().faults().slow_until();
+            let until = members.world.true_time().max(slow_until.unwrap_or_default()) + NOTICE;
             members.allowed_stops.lock().limit(member, at, until);
         }
         Effect::LosesPower => members.processes.record_power_loss(member, words),
