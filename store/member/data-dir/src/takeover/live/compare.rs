@@ -3,7 +3,7 @@
 //! etcd's `HashKV` is unusable: the member applies no write until it has read its whole database, and leases expire.
 //! So the snapshot is hashed instead, and small reads check the entries that were applied since.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::io;
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -133,15 +133,12 @@ async fn compare_keys<R: Runtime>(
     let (newest, compacted) =
         standby.state.with_machine(|it| (it.revision(), it.compact_revision()));
     let earliest = (snapshot_revision + 1).max(compacted).min(newest);
-    let note = |keys: &mut BTreeSet<Bytes>, _, row: RowRef<'_>| {
-        if keys.len() < SAMPLE {
-            keys.insert(Bytes::copy_from_slice(row.key));
-        }
-    };
+    let revisions = snapshot_revision + 1..=newest.min(snapshot_revision + SAMPLE as i64);
+    let first = fold(standby, revisions, BTreeSet::new(), keep_first).await?;
+    let revisions = (newest - SAMPLE as i64).max(0) + 1..=newest;
+    let last = BTreeSet::from_iter(fold(standby, revisions, VecDeque::new(), keep_last).await?);
     let mut requests = vec![(newest, RangeRequest { count_only: true, ..RangeRequest::all() })];
-    for (before, at) in [(snapshot_revision, earliest), ((newest - SAMPLE as i64).max(0), newest)] {
-        let revisions = before + 1..=newest.min(before + SAMPLE as i64);
-        let keys = fold(standby, revisions, BTreeSet::new(), note).await?;
+    for (keys, at) in [(first, earliest), (last, newest)] {
         requests.extend(keys.into_iter().map(|key| (at, RangeRequest::key(key))));
     }
     for (revision, request) in requests {
@@ -158,6 +155,19 @@ async fn compare_keys<R: Runtime>(
         }
     }
     Ok(())
+}
+
+fn keep_first(keys: &mut BTreeSet<Bytes>, _: Revision, row: RowRef<'_>) {
+    if keys.len() < SAMPLE {
+        keys.insert(Bytes::copy_from_slice(row.key));
+    }
+}
+
+fn keep_last(keys: &mut VecDeque<Bytes>, _: Revision, row: RowRef<'_>) {
+    if keys.len() == SAMPLE {
+        keys.pop_front();
+    }
+    keys.push_back(Bytes::copy_from_slice(row.key));
 }
 
 /// Applies entries until `is_there`, but no further than to the present.
