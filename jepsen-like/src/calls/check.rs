@@ -29,8 +29,15 @@ const LOCAL_REFUSALS: [Error; 7] = [
     Error::NoSpace,
 ];
 /// The permission for these is checked in an earlier state than the one that answers.
-const CHECKED_EARLY: [&str; 5] =
-    ["LeaseGrant", "LeaseKeepAlive", "LeaseTimeToLive", "Alarm", "Status"];
+const CHECKED_EARLY: [&str; 7] = [
+    "LeaseGrant",
+    "LeaseKeepAlive",
+    "LeaseTimeToLive",
+    "LeaseLeases",
+    "Alarm",
+    "Status",
+    "MemberList",
+];
 /// A call of these methods can fail with these errors after its permission was checked.
 const LATE_REFUSALS: [Error; 2] = [Error::NoSpace, Error::LeaseExist];
 /// No state of the model decides these. Other checkers find the causes of a refused token and of CORRUPT.

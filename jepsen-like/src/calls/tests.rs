@@ -484,4 +484,17 @@ fn calls_about_members_follow_the_membership_in_the_log() {
         call.begin.local = 1;
         assert_eq!(cluster.accepts(call), is_right, "{id} {answer:?}");
     }
+
+    // A member that lags admits a call by its own state.
+    cluster.commit("UserAdd", &AuthUserAddRequest::new("root", "x"));
+    let grant = AuthUserGrantRoleRequest { user: "root".into(), role: "root".into() };
+    cluster.commit("UserGrantRole", &grant);
+    let enabled = cluster.commit("AuthEnable", &AuthEnableRequest {});
+    let (members, request) = (list(&[(1, false)]), MemberListRequest { linearizable: true });
+    let last = cluster.commit("ConfChange", &members);
+    for local in [enabled - 1, enabled] {
+        let mut call = call("MemberList", &request, [last; 2], Ok(members.clone()));
+        call.begin.local = local;
+        assert_eq!(cluster.accepts(call), local < enabled);
+    }
 }
