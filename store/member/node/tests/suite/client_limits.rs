@@ -45,19 +45,20 @@ fn any_member_admits_a_write_exactly_if_its_prefix_has_room() {
             let (api, key) = (pick(&apis), format!("a/{}", below(8)));
             // The member has then applied the other member's writes.
             api.kv().range(RangeRequest::key("a")).await.unwrap();
-            match below(11) {
+            match below(12) {
                 0 => compact(&api, put(&api, "a0", 300).await).await,
                 1..3 => {
                     model.remove(&key);
                     api.kv().delete_range(DeleteRangeRequest::key(key)).await.unwrap();
                 }
-                3 => {
+                3..5 => {
                     // Only a deletion without an end may overlap a put.
                     let deletion = DeleteRangeRequest {
                         range_end: "\0".into(),
                         ..DeleteRangeRequest::key(key.clone())
                     };
-                    let success = vec![PutRequest::new(key.clone(), "x").into(), deletion.into()];
+                    let success =
+                        vec![PutRequest::new(key.clone(), vec![0; 60]).into(), deletion.into()];
                     if api.kv().txn(TxnRequest { success, ..Default::default() }).await.is_ok() {
                         model.retain(|it, _| *it < key);
                     }

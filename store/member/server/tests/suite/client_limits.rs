@@ -58,10 +58,9 @@ async fn a_value_that_its_own_transaction_deletes_counts_as_history() {
     let success =
         vec![PutRequest::new("a/k", vec![0; 20_000]).into(), DeleteRangeRequest::all().into()];
     let (client, txn) = (member.client(), TxnRequest { success, ..Default::default() });
-    let refusal = loop {
-        if let Err(refusal) = client.kv().txn(txn.clone()).await {
-            break refusal;
-        }
-    };
-    assert!(refusal.message().contains("prefix=a/ is limited to as much history"), "{refusal}");
+    let mut written = 0;
+    while client.kv().txn(txn.clone()).await.is_ok() {
+        written += 20_000;
+    }
+    assert!((QUOTA / 3..QUOTA * 11 / 20).contains(&written), "{written}");
 }
