@@ -1,7 +1,7 @@
 //! Recovers the images that power losses would have left on the members' disks.
 //!
 //! Each must hold the model's state at its applied index, its member's term, and the committed entries that the
-//! member has synced.
+//! member has synced. The start must also repair all that the power loss has torn, so a scrub must find no damage.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -44,6 +44,9 @@ pub(crate) async fn check(members: &Members, model: &ModelLog, findings: &Findin
     let checks = Vec::from_iter(images).into_iter().map(async |(member, image, damage)| {
         let is_intact = damage.is_none();
         let problem = match members.cluster.recover_files(image.files).await {
+            Ok(found) if is_intact && let Err(error) = found.state.storage().scrub().await => {
+                Some(("the start would leave a damaged file", error.to_string()))
+            }
             Ok(found) => members
                 .cluster
                 .observed()

@@ -66,11 +66,17 @@ impl<R: Runtime> Storage<R> {
     /// Writes the root anew from memory, and scrubs all segments without pauses. For files that are known to be damaged.
     pub async fn mend(&self) -> Result<(), Error> {
         self.change(|database| database.rewrite_root(database.status()?.format)).await?;
+        self.scrub().await?;
+        self.defragment().await
+    }
+
+    /// Verifies all segments and the root without pauses.
+    pub async fn scrub(&self) -> Result<(), Error> {
         let mut scrub = self.scrub_step(None).await?;
         while scrub.is_some() {
             scrub = self.scrub_step(scrub).await?;
         }
-        self.defragment().await
+        Ok(())
     }
 
     async fn scrub_step(&self, scrub: Option<Scrub>) -> Result<Option<Scrub>, Error> {
