@@ -42,7 +42,7 @@ pub use self::check::{Options, Problem, check};
 pub use self::check_limits::{ClientLimit, LimitSubject, Resource};
 pub use self::generate::{PASSWORDS, draw_request};
 pub use self::limits::Limits;
-pub use self::offline::Offline;
+pub use self::offline::{Offline, edit_messages};
 pub use self::sweep::LASTING_TTL;
 pub use self::timeline::{Entry, Moment, Timeline};
 pub use self::wire::call;

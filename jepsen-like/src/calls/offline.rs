@@ -11,7 +11,7 @@ use super::choose::Chooser;
 use super::generate::inner_messages;
 use super::{Calls, Log, Position, Prediction, methods};
 use crate::dice::Dice;
-use crate::model::{Command, Store};
+use crate::model::{Command, Requester, Store};
 
 /// Draws the same kinds of requests as a [`Caller`](super::Caller), but from the state of a local model.
 #[derive(Debug)]
@@ -35,22 +35,34 @@ impl Offline {
 
     /// Draws a request for one of the methods. A repeated method is drawn more often.
     pub fn draw(&mut self, methods: &[&'static str]) -> Command {
+        Command { by: Requester::Cluster, ..self.draw_with_user(methods) }
+    }
+
+    /// Like [`Self::draw`], but also draws who sends the request.
+    pub fn draw_with_user(&mut self, methods: &[&'static str]) -> Command {
         let chooser = Chooser { log: &self.model, calls: &self.calls, limits: None };
         loop {
             let method = *self.dice.pick(methods);
             let draft = chooser.draw_for(methods::named(method), None, &mut self.dice);
-            if let Some((kind, request, _)) = draft {
+            if let Some((kind, request, user)) = draft {
                 let mut message =
                     DynamicMessage::decode(kind.input(), request).expect("it was drawn");
-                widen_reads(&mut message, &mut self.dice);
-                return Command::of_cluster(method, &message);
+                edit_messages(&mut message, &mut |it| widen_read(it, &mut self.dice));
+                let by = user.as_deref().map_or(Requester::Anonymous, Requester::user);
+                return Command { by, ..Command::of_cluster(method, &message) };
             }
         }
     }
 }
 
+/// Calls `edit` for a message, and then for the messages inside it at any depth.
+pub fn edit_messages(message: &mut DynamicMessage, edit: &mut impl FnMut(&mut DynamicMessage)) {
+    edit(message);
+    inner_messages(message).into_iter().for_each(|inner| edit_messages(inner, edit));
+}
+
 /// Turns some reads into sorted pages of all keys. Most drawn reads find too few keys for an order or a limit to show.
-fn widen_reads(message: &mut DynamicMessage, dice: &mut Dice) {
+fn widen_read(message: &mut DynamicMessage, dice: &mut Dice) {
     if message.descriptor().name() == "RangeRequest" && dice.percent(40) {
         let drawn = message.transcode_to().expect("the types match");
         let RangeRequest { key, range_end, .. } = RangeRequest::all();
@@ -65,7 +77,6 @@ fn widen_reads(message: &mut DynamicMessage, dice: &mut Dice) {
         message.clear();
         message.transcode_from(&wide).expect("the types match");
     }
-    inner_messages(message).into_iter().for_each(|inner| widen_reads(inner, dice));
 }
 
 #[derive(Debug, Clone, Default)]

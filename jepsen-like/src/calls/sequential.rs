@@ -4,14 +4,16 @@
 use std::slice;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use detcd_api::authpb::permission;
 use detcd_api::etcdserverpb::*;
 use prost::Message;
-use prost_reflect::{DynamicMessage, MethodDescriptor, Value};
+use prost_reflect::{DynamicMessage, Value};
 
 use super::caller::Caller;
+use super::methods::named;
 use super::record::decode;
 use super::{Calls, Entry, Limits, Log, Options, Position, Prediction, Problem, Timeline, check};
-use crate::model::{Command, Span, Store};
+use crate::model::{Command, Requester, Span, Store};
 use crate::workload::{Endpoints, Recorder, WINDOW_BYTES, World};
 
 #[derive(Clone, Default)]
@@ -54,27 +56,40 @@ impl Log for OwnLog {
     }
 }
 
-/// Whether etcd answers this request differently from the model:
-///
-/// - It omits the leases for `keys_only`, ignores `hashedPassword`, and stores an unknown permission type.
-/// - With two permissions for one key, it lists a repeated grant twice.
-/// - Its check of the permission for an empty range depends on the shape of an internal tree.
-fn is_known_difference(method: &MethodDescriptor, request: &[u8], store: &Store) -> bool {
+/// Whether etcd answers this request differently from the model. For example, it omits the leases for `keys_only`.
+fn is_known_difference(command: &Command, store: &Store) -> bool {
     /// Go sorts longer lists with an unstable algorithm.
     const STABLE_SORT_MAX: usize = 12;
-    let json = check::json(method.input(), request);
-    let has = |field| json.contains(&format!("\"{field}"));
-    let shares_its_key = || {
-        let new = decode::<AuthRoleGrantPermissionRequest>(request).perm.unwrap_or_default();
-        let mut known = store.tables.accounts.grants().into_iter().filter_map(|it| it.permission);
-        known.any(|(key, end, _)| key.as_bytes() == new.key && end.as_bytes() != new.range_end)
-    };
-    ["keysOnly", "hashedPassword", "permType\":99"].into_iter().any(has)
-        || (has("sortTarget")
+    has_field(command, "keysOnly")
+        || (has_field(command, "sortTarget")
             && store.keys.span_at(&Span::everything(), i64::MAX).count() > STABLE_SORT_MAX)
-        || (method.name() == "RoleGrantPermission" && shares_its_key())
-        || (store.tables.accounts.is_enabled
-            && DynamicMessage::decode(method.input(), request).is_ok_and(|it| has_empty_range(&it)))
+        || has_other_rules_for_accounts(command, store)
+}
+
+/// Whether etcd's rules for users and permissions differ from the model's for this request:
+///
+/// - It ignores `hashedPassword`, and stores an unknown permission type.
+/// - With two permissions for one key, it lists a repeated grant twice.
+/// - Its check of the permission for an empty range depends on the shape of an internal tree.
+pub fn has_other_rules_for_accounts(command: &Command, store: &Store) -> bool {
+    let accounts = &store.tables.accounts;
+    if command.method == "RoleGrantPermission" {
+        let new = command.request::<AuthRoleGrantPermissionRequest>().perm.unwrap_or_default();
+        let mut known = accounts.grants().into_iter().filter_map(|it| it.permission);
+        if permission::Type::try_from(new.perm_type).is_err()
+            || known
+                .any(|(key, end, _)| key.as_bytes() == new.key && end.as_bytes() != new.range_end)
+        {
+            return true;
+        }
+    }
+    let request = DynamicMessage::decode(named(command.method).input(), &command.request[..]);
+    has_field(command, "hashedPassword")
+        || (accounts.is_enabled && request.is_ok_and(|it| has_empty_range(&it)))
+}
+
+fn has_field(command: &Command, name: &str) -> bool {
+    check::json(named(command.method).input(), &command.request).contains(&format!("\"{name}"))
 }
 
 fn has_empty_range(message: &DynamicMessage) -> bool {
@@ -118,12 +133,13 @@ pub async fn run<W: World>(machine: W, count: usize) -> Result<Calls, Problem> {
         ("UserAdd", AuthUserAddRequest::new("root", "root").encode_to_vec()),
         ("UserGrantRole", AuthUserGrantRoleRequest { user: root(), role: root() }.encode_to_vec()),
     ];
-    let mut set_up =
-        set_up.into_iter().map(|(name, it)| (super::methods::named(name), it.into(), None));
+    let mut set_up = set_up.into_iter().map(|(name, it)| (named(name), it.into(), None));
     for _ in 0..count {
         let (method, request, user) =
             set_up.next().unwrap_or_else(|| caller.chooser().draw(&weights, &mut dice));
-        if log.look(|store| is_known_difference(method, &request, store)) {
+        let command =
+            Command { method: method.name(), request: request.clone(), by: Requester::Cluster };
+        if log.look(|store| is_known_difference(&command, store)) {
             continue;
         }
         let credential = caller.credential(&route, user, &mut dice).await;

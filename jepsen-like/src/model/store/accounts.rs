@@ -71,7 +71,7 @@ impl Default for Accounts {
 }
 
 impl Accounts {
-    pub(crate) fn password(&self, user: &str) -> Option<&str> {
+    pub fn password(&self, user: &str) -> Option<&str> {
         match &self.users.get(user)?.password {
             Password::Known(password) => Some(password),
             Password::Unknown | Password::Disabled => None,
