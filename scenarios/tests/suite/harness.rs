@@ -129,3 +129,12 @@ fn a_restarted_member_reports_its_membership() {
     assert!(starts.values().all(|starts: &u32| *starts == 2), "{starts:?}");
     assert_eq!(told, (1..=3).map(|member| (member, vec![vec![1, 2, 3]])).collect());
 }
+
+#[test]
+fn a_member_may_stop_after_a_long_pause_for_a_disk_call_that_failed_before() {
+    let plan = plan_of(
+        "members 3\nclients 1\nduration 16s\nat 1s stall-disk 1 for 300ms\nat 1s fail-disk 1 sync\n\
+         at 1s send 1 writes through 2\nat 1200ms pause 1 for 14s\n",
+    );
+    assert_eq!(assert_verdict(&plan, 0, Verdict::Pass).counts.stops, 1);
+}

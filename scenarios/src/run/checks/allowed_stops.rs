@@ -6,6 +6,8 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
+use crate::run::faults::fault_log::{FaultRecord, Outage};
+
 /// A time that is longer than any run.
 pub(crate) const FOREVER: Duration = Duration::from_secs(86_400);
 
@@ -58,9 +60,18 @@ impl AllowedStops {
 
     /// Returns whether the member was allowed to stop at `at`. A single-use permission is consumed only if no
     /// time-limited permission applies, because a member with a full disk and a failing read may stop twice.
-    pub(crate) fn take(&mut self, member: usize, at: Duration) -> bool {
+    /// A pause extends a permission, because the member cannot stop meanwhile.
+    pub(crate) fn take(&mut self, member: usize, at: Duration, faults: &[FaultRecord]) -> bool {
+        let paused_since = |from: Duration| {
+            let own = faults.iter().filter(|it| it.member == Some(member));
+            own.filter(|it| it.outage == Some(Outage::Paused))
+                .map(|it| it.to.unwrap_or(at).min(at).saturating_sub(it.from.max(from)))
+                .sum::<Duration>()
+        };
         let begun = |excuse: &AllowedStop| excuse.member == member && excuse.from <= at;
-        let lasts = |excuse: &AllowedStop| excuse.until.is_some_and(|until| at <= until);
+        let lasts = |excuse: &AllowedStop| {
+            excuse.until.is_some_and(|until| at <= until + paused_since(excuse.from))
+        };
         if self.0.iter().any(|excuse| begun(excuse) && lasts(excuse)) {
             return true;
         }
@@ -72,6 +83,7 @@ impl AllowedStops {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::run::faults::fault_log::Place;
 
     fn at(seconds: u64) -> Duration {
         Duration::from_secs(seconds)
@@ -82,12 +94,12 @@ mod tests {
         let mut excuses = AllowedStops::default();
         excuses.add(1, at(2), None);
         excuses.add(1, at(3), Some(at(5)));
-        assert!(!excuses.take(1, at(1)), "no permission has begun");
-        assert!(!excuses.take(2, at(4)), "member 2 has no permission");
-        assert!(excuses.take(1, at(4)));
-        assert!(excuses.take(1, at(5)), "the time-limited permission includes its end");
-        assert!(excuses.take(1, at(6)), "the single-use permission is still unused");
-        assert!(!excuses.take(1, at(6)), "the single-use permission is consumed");
+        assert!(!excuses.take(1, at(1), &[]), "no permission has begun");
+        assert!(!excuses.take(2, at(4), &[]), "member 2 has no permission");
+        assert!(excuses.take(1, at(4), &[]));
+        assert!(excuses.take(1, at(5), &[]), "the time-limited permission includes its end");
+        assert!(excuses.take(1, at(6), &[]), "the single-use permission is still unused");
+        assert!(!excuses.take(1, at(6), &[]), "the single-use permission is consumed");
     }
 
     #[test]
@@ -96,12 +108,30 @@ mod tests {
         excuses.add(1, at(2), None);
         excuses.limit(2, at(2), at(3));
         excuses.limit(1, at(2), at(9));
-        assert!(excuses.take(1, at(9)));
-        assert!(!excuses.take(1, at(10)));
+        assert!(excuses.take(1, at(9), &[]));
+        assert!(!excuses.take(1, at(10), &[]));
         excuses.add(1, at(11), None);
-        assert!(excuses.take(1, at(12)));
+        assert!(excuses.take(1, at(12), &[]));
         excuses.limit(1, at(11), at(20));
-        assert!(!excuses.take(1, at(13)), "a limit does not restore a consumed permission");
+        assert!(!excuses.take(1, at(13), &[]), "a limit does not restore a consumed permission");
+    }
+
+    #[test]
+    fn only_the_members_own_pause_during_a_permission_extends_it() {
+        let pause = |member, from, to| FaultRecord {
+            from: at(from),
+            to: Some(at(to)),
+            place: Place::Process,
+            member: Some(member),
+            outage: Some(Outage::Paused),
+            text: String::new(),
+        };
+        let pauses = [pause(1, 0, 12), pause(2, 12, 30), pause(1, 40, 50)];
+        let mut excuses = AllowedStops::default();
+        excuses.add(1, at(5), Some(at(10)));
+        assert!(excuses.take(1, at(17), &pauses));
+        assert!(!excuses.take(1, at(18), &pauses));
+        assert!(!excuses.take(1, at(50), &pauses));
     }
 
     #[test]
@@ -111,8 +141,8 @@ mod tests {
         excuses.add(1, at(3), Some(at(9)));
         excuses.withdraw(1, at(3));
         excuses.withdraw(2, at(2));
-        assert!(excuses.take(1, at(4)), "the first permission remains");
+        assert!(excuses.take(1, at(4), &[]), "the first permission remains");
         excuses.withdraw(1, at(2));
-        assert!(!excuses.take(1, at(4)));
+        assert!(!excuses.take(1, at(4), &[]));
     }
 }

@@ -18,8 +18,7 @@ use crate::step::MachineFaultKind;
 /// The interval between checks whether the disk call has happened.
 const POLL: Duration = Duration::from_millis(10);
 
-/// How long after a failed disk call a member is still allowed to stop. The disk reports the error late, and a paused
-/// member notices the error only when it continues.
+/// How long after a failed disk call a member is still allowed to stop. The disk reports the error late.
 const NOTICE: Duration = Duration::from_secs(10);
 
 /// A pending fault, which the member's next matching disk call triggers.

@@ -62,10 +62,10 @@ pub struct Ran {
 impl Run {
     /// Adds a finding for each member that stopped without a fault of its disk. Returns the number of other stops.
     fn judge_stops(&self, records: &[Record]) -> u64 {
-        let mut excused_stops = 0;
+        let (mut excused_stops, faults) = (0, self.members.log.from(0));
         for record in records {
             let Observation::Failed { reason } = &record.observation else { continue };
-            if self.members.allowed_stops.lock().take(record.member, record.time)
+            if self.members.allowed_stops.lock().take(record.member, record.time, &faults)
                 || (self.plan.fills_disk() && is_full_disk(reason))
             {
                 excused_stops += 1;
