@@ -156,6 +156,20 @@ impl<R: Runtime> PeerService<R> {
         Ok(member)
     }
 
+    /// `None` if the member is unavailable, for example because it was elected while it starts. The reply must then be
+    /// `NotLeader`, so that the sender retries. After a gRPC error, it would not know the outcome.
+    fn admit_forwarded(
+        &self,
+        caller: &Caller,
+        addresses: (u64, u64, u64),
+        request: &impl Message,
+    ) -> Result<Option<&Served<R>>, Status> {
+        match self.admit_counted(caller, addresses, request) {
+            Err(status) if status.code() == Code::Unavailable => Ok(None),
+            admitted => admitted.map(Some),
+        }
+    }
+
     fn admit_append(
         &self,
         caller: &Caller,
@@ -207,13 +221,8 @@ impl<R: Runtime> PeerService<R> {
     ) -> Result<Response<peer::ForwardReply>, Status> {
         use peer::forward_reply::Result as Reply;
         let addresses = (request.cluster_id, request.recipient, request.sender);
-        let member = match self.admit_counted(caller, addresses, &request) {
-            // For example, a member can be elected while it starts. Nothing was proposed yet, so the sender may retry.
-            // After a gRPC error, it would not know that, and would wait until its timeout.
-            Err(status) if status.code() == Code::Unavailable => {
-                return Ok(Response::new(failed_forward(request.id, &LeaderError::NotLeader)));
-            }
-            admitted => admitted?,
+        let Some(member) = self.admit_forwarded(caller, addresses, &request)? else {
+            return Ok(Response::new(failed_forward(request.id, &LeaderError::NotLeader)));
         };
         let proposal = Proposal::received(&request.command);
         // An undecodable command must not enter the log, because it could not be applied.
@@ -457,9 +466,12 @@ impl<R: Runtime> Peer for PeerService<R> {
     ) -> Result<Response<peer::ReconfigureReply>, Status> {
         let (caller, request) = self.open(request)?;
         let addresses = (request.cluster_id, request.recipient, request.sender);
-        let member = self.admit_counted(&caller, addresses, &request)?;
-        let change = change_from_peer(request.change.ok_or_else(|| missing("change"))?);
         let mut reply = peer::ReconfigureReply::default();
+        let Some(member) = self.admit_forwarded(&caller, addresses, &request)? else {
+            reply.set_error(codec::error_to_peer(&LeaderError::NotLeader));
+            return Ok(Response::new(reply));
+        };
+        let change = change_from_peer(request.change.ok_or_else(|| missing("change"))?);
         match member.replica.reconfigurer().change(change).await {
             Ok(index) => reply.index = index,
             Err(ChangeError::Refused(refusal)) => reply.set_refusal(refusal_to_peer(refusal)),

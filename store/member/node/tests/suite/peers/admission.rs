@@ -1,7 +1,9 @@
 //! Whose calls a member admits, and how it learns that its peers admit it no longer.
 
 use detcd_api::peer::entry::Payload;
-use detcd_api::peer::{ForwardReply, ForwardRequest, Vote, forward_reply};
+use detcd_api::peer::{
+    ForwardReply, ForwardRequest, ReconfigureReply, ReconfigureRequest, Vote, forward_reply,
+};
 use detcd_machine::{Command, Put, Requester, Txn, TxnOp};
 use detcd_node::bootstrap::STARTING;
 use detcd_node::observer::Observation;
@@ -150,7 +152,7 @@ fn the_peer_port_serves_no_clients_and_proposes_no_invalid_command() {
 }
 
 #[test]
-fn a_starting_member_says_that_it_has_not_executed_a_forwarded_command() {
+fn a_starting_member_says_that_it_has_not_executed_a_forwarded_command_or_change() {
     simulate(0..1, async |op, _| {
         settle(op).await;
         let (peer, sender) = (ScriptedPeer::new(op, 2, op.id(1)), op.id(1));
@@ -166,6 +168,9 @@ fn a_starting_member_says_that_it_has_not_executed_a_forwarded_command() {
             let reply: ForwardReply = peer.call(method, request.clone()).await.unwrap();
             assert_eq!(reply.result.as_ref(), Some(&refusal), "{method}");
         }
+        let request = ReconfigureRequest { cluster_id, recipient, sender, change: None };
+        let reply: ReconfigureReply = peer.call("Reconfigure", request).await.unwrap();
+        assert_eq!(reply.error(), error_to_peer(&LeaderError::NotLeader));
         assert_eq!(peer.send("Progress", None).await.unwrap_err().message(), STARTING);
     });
 }
