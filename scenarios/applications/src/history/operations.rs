@@ -13,43 +13,38 @@ use tonic::Status;
 use super::Ends;
 use super::messages::Observer;
 
-type Decoder<T> = Box<dyn Fn(&[u8]) -> Option<T> + Send>;
-
-const KEEP_ALIVE: &str = "/etcdserverpb.Lease/LeaseKeepAlive";
+const KEEP_ALIVE: &str = "Lease/LeaseKeepAlive";
 
 /// The operations of one call. Only a keep-alive stream has several, and the member answers them in order.
 pub(super) struct Operations {
     recorder: Recorder,
     ends: Ends,
-    is_stream: bool,
-    request: Decoder<Request>,
-    response: Decoder<Response>,
+    /// Such as `KV/Put`.
+    method: String,
     unanswered: VecDeque<OpId>,
 }
 
 impl Operations {
     /// `None` if histories have no operation for the method at `path`.
     pub(super) fn new(path: &str, recorder: Recorder, ends: Ends) -> Option<Self> {
-        let (request, response) = match path.strip_prefix("/etcdserverpb.")?.split_once('/')? {
-            ("KV", method) => key_value(method)?,
-            ("Lease", method) => lease(method)?,
-            _ => return None,
-        };
-        let (is_stream, unanswered) = (path == KEEP_ALIVE, VecDeque::new());
-        Some(Self { recorder, ends, is_stream, request, response, unanswered })
+        let method = path.strip_prefix("/etcdserverpb.")?;
+        // An empty message is a valid encoding of every request.
+        request(method, &[])?;
+        Some(Self { recorder, ends, method: method.to_owned(), unanswered: VecDeque::new() })
     }
 }
 
 impl Observer for Operations {
     fn sent(&mut self, message: &[u8]) {
-        let Some(request) = (self.request)(message) else { return };
+        let Some(request) = request(&self.method, message) else { return };
         let op = self.recorder.new_op();
         self.recorder.invoke(op, self.ends.client, self.ends.member, &request);
         self.unanswered.push_back(op);
     }
 
     fn received(&mut self, message: &[u8]) {
-        if let (Some(op), Some(response)) = (self.unanswered.pop_front(), (self.response)(message))
+        if let Some((op, response)) =
+            self.unanswered.pop_front().zip(response(&self.method, message))
         {
             self.recorder.ok(op, response);
         }
@@ -60,7 +55,7 @@ impl Observer for Operations {
             match end_of(status) {
                 End::Info(info) => self.recorder.info(op, info),
                 // The error of a stream does not show which request caused it.
-                End::Fail(Refusal { text, .. }) if self.is_stream => {
+                End::Fail(Refusal { text, .. }) if self.method == KEEP_ALIVE => {
                     self.recorder.info(op, Info { kind: InfoKind::Unknown, text });
                 }
                 // A history cannot represent some invalid fields, such as an unknown sort order. The checker would
@@ -74,61 +69,46 @@ impl Observer for Operations {
     }
 }
 
-fn decoder<M: Message + Default + 'static, T: 'static>(convert: fn(M) -> T) -> Decoder<T> {
-    Box::new(move |message| M::decode(message).ok().map(convert))
+fn decode<M: Message + Default>(message: &[u8]) -> Option<M> {
+    M::decode(message).ok()
 }
 
-fn key_value(method: &str) -> Option<(Decoder<Request>, Decoder<Response>)> {
+fn request(method: &str, message: &[u8]) -> Option<Request> {
+    use LeaseRequest::{Grant, KeepAlive, List, Revoke, TimeToLive};
     Some(match method {
-        "Range" => (
-            decoder(|it| Request::Range(requests::range(&it))),
-            decoder(|it| Response::Range(convert::range_response(it))),
-        ),
-        "Put" => (
-            decoder(|it| Request::Put(requests::put(&it))),
-            decoder(|it| Response::Put(convert::put_response(it))),
-        ),
-        "DeleteRange" => (
-            decoder(|it| Request::DeleteRange(requests::delete_range(&it))),
-            decoder(|it| Response::DeleteRange(convert::delete_range_response(it))),
-        ),
-        "Txn" => (
-            Box::new(|it| requests::txn(&Message::decode(it).ok()?).map(Request::Txn)),
-            decoder(|it| Response::Txn(convert::txn_response(it))),
-        ),
-        "Compact" => (
-            decoder(|it| Request::Compact(requests::compact(&it))),
-            decoder(|it| Response::Compact(convert::compact_response(&it))),
-        ),
-        _ => return None,
+        "KV/Range" => Request::Range(requests::range(&decode(message)?)),
+        "KV/Put" => Request::Put(requests::put(&decode(message)?)),
+        "KV/DeleteRange" => Request::DeleteRange(requests::delete_range(&decode(message)?)),
+        "KV/Txn" => Request::Txn(requests::txn(&decode(message)?)?),
+        "KV/Compact" => Request::Compact(requests::compact(&decode(message)?)),
+        _ => Request::Lease(match method.strip_prefix("Lease/Lease")? {
+            "Grant" => {
+                decode(message).map(|rpc::LeaseGrantRequest { id, ttl }| Grant { id, ttl })?
+            }
+            "Revoke" => Revoke { id: decode::<rpc::LeaseRevokeRequest>(message)?.id },
+            "KeepAlive" => KeepAlive { id: decode::<rpc::LeaseKeepAliveRequest>(message)?.id },
+            "TimeToLive" => decode(message)
+                .map(|rpc::LeaseTimeToLiveRequest { id, keys }| TimeToLive { id, keys })?,
+            "Leases" => decode(message).map(|rpc::LeaseLeasesRequest {}| List)?,
+            _ => return None,
+        }),
     })
 }
 
-fn lease(method: &str) -> Option<(Decoder<Request>, Decoder<Response>)> {
-    use LeaseRequest::{Grant, KeepAlive, List, Revoke, TimeToLive};
+fn response(method: &str, message: &[u8]) -> Option<Response> {
     Some(match method {
-        "LeaseGrant" => (
-            decoder(|rpc::LeaseGrantRequest { id, ttl }| Request::Lease(Grant { id, ttl })),
-            decoder(|it| Response::Lease(convert::grant_response(&it))),
-        ),
-        "LeaseRevoke" => (
-            decoder(|rpc::LeaseRevokeRequest { id }| Request::Lease(Revoke { id })),
-            decoder(|it| Response::Lease(convert::revoke_response(&it))),
-        ),
-        "LeaseKeepAlive" => (
-            decoder(|rpc::LeaseKeepAliveRequest { id }| Request::Lease(KeepAlive { id })),
-            decoder(|it| Response::Lease(convert::keep_alive_response(&it))),
-        ),
-        "LeaseTimeToLive" => (
-            decoder(|rpc::LeaseTimeToLiveRequest { id, keys }| {
-                Request::Lease(TimeToLive { id, keys })
-            }),
-            decoder(|it| Response::Lease(convert::time_to_live_response(&it))),
-        ),
-        "LeaseLeases" => (
-            decoder(|rpc::LeaseLeasesRequest {}| Request::Lease(List)),
-            decoder(|it| Response::Lease(convert::leases_response(&it))),
-        ),
-        _ => return None,
+        "KV/Range" => Response::Range(convert::range_response(decode(message)?)),
+        "KV/Put" => Response::Put(convert::put_response(decode(message)?)),
+        "KV/DeleteRange" => Response::DeleteRange(convert::delete_range_response(decode(message)?)),
+        "KV/Txn" => Response::Txn(convert::txn_response(decode(message)?)),
+        "KV/Compact" => Response::Compact(convert::compact_response(&decode(message)?)),
+        _ => Response::Lease(match method.strip_prefix("Lease/Lease")? {
+            "Grant" => convert::grant_response(&decode(message)?),
+            "Revoke" => convert::revoke_response(&decode(message)?),
+            "KeepAlive" => convert::keep_alive_response(&decode(message)?),
+            "TimeToLive" => convert::time_to_live_response(&decode(message)?),
+            "Leases" => convert::leases_response(&decode(message)?),
+            _ => return None,
+        }),
     })
 }
