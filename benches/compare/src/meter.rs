@@ -45,18 +45,17 @@ impl Meter {
     /// Ends the measurement of a workload that writes. The duration ends now, but CPU time, memory and bytes written
     /// include the database commit that follows the last write.
     pub(crate) async fn finish_after_commit(self, operations: u64) -> Result<Sample> {
-        self.finish_after(operations, async { Ok(()) }).await
+        self.finish_after(operations, wait_for_commit).await
     }
 
-    /// Like `finish_after_commit`, but the costs also include the time until `background` ends.
+    /// The duration ends now, but the costs include the time until `background` ends. It gets the process ids.
     pub(crate) async fn finish_after(
         self,
         operations: u64,
-        background: impl Future<Output = Result<()>>,
+        background: impl AsyncFnOnce(&[u32]) -> Result<()>,
     ) -> Result<Sample> {
         let mut sample = self.speed(operations)?;
-        background.await?;
-        wait_for_commit(&self.pids).await?;
+        background(&self.pids).await?;
         sample.extend(self.cost(operations)?);
         Ok(sample)
     }
@@ -67,10 +66,7 @@ impl Meter {
         operations: u64,
         flags: &CompareFlags,
     ) -> Result<Sample> {
-        let mut sample = self.speed(operations)?;
-        settle(&self.pids, flags).await?;
-        sample.extend(self.cost(operations)?);
-        Ok(sample)
+        self.finish_after(operations, async |pids| settle(pids, flags).await).await
     }
 
     /// Adds a process that has started during the measurement.

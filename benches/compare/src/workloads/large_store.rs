@@ -267,11 +267,11 @@ impl<'a> LargeStore<'a> {
         let probe = Probe::start(self.server.endpoints().remove(0));
         client.unary::<()>(method!("KV/Compact"), &request).await?;
         // detcd frees the space after it has answered.
-        let freed = async {
+        let freed = async |pids: &[u32]| {
             settled_database_mb(self.server.data_dir(0), self.flags.scaled_time(QUIET_TIME))
                 .await?;
             probe.stop();
-            Ok(())
+            wait_for_commit(pids).await
         };
         let mut sample = meter.finish_after(self.data.keys, freed).await?;
         sample.extend(probe.finish().await?);
