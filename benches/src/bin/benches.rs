@@ -12,7 +12,7 @@ use benches::instructions::{self, HotPath};
 use benches::process;
 use benches::simulator::{self, Simulation};
 use benches_compare::endpoint;
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, Parser};
 
 /// The same allocator as in the `scenarios` binary, so that the measured speeds also hold for `cargo sim`.
 #[global_allocator]
@@ -21,12 +21,6 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// Measures detcd, its simulator and its checkers.
 #[derive(Parser, Debug)]
 #[command(name = "benches", version)]
-struct Cli {
-    #[command(subcommand)]
-    command: Command,
-}
-
-#[derive(Subcommand, Debug)]
 enum Command {
     #[command(flatten)]
     Comparison(benches_compare::Command),
@@ -97,7 +91,7 @@ struct CheckerFlags {
 
 fn main() -> ExitCode {
     let print = |text: &str| print!("{text}");
-    match Cli::parse().command {
+    match Command::parse() {
         Command::Comparison(command) => return exit_code(command.run(&print)),
         Command::Swarm(swarm) => return exit_code(swarm.run(&print)),
         Command::Endpoint(command) => return command.run(&print),
