@@ -136,7 +136,7 @@ impl Cluster {
             return Err("the step selects no link".to_owned());
         }
         let (id, links, healed) =
-            (self.links.cut(cut), self.links.clone(), lock(&self.healed).clone());
+            (self.network.links.cut(cut), self.network.links.clone(), lock(&self.healed).clone());
         Ok(Ongoing::new(until(async move { healed.stopped().await }, lasting), async move {
             links.heal(id);
             Ok(())
@@ -147,7 +147,7 @@ impl Cluster {
         for (_, member) in links.iter().filter(|(from, _)| *from == CLIENTS) {
             self.injector.disconnect(*member);
         }
-        self.links.reset(links).then_some(()).ok_or_else(|| "no connection is open".into())
+        self.network.links.reset(links).then_some(()).ok_or_else(|| "no connection is open".into())
     }
 
     fn expire_tokens(&self) -> Result {
@@ -180,7 +180,7 @@ impl Cluster {
         let bump =
             if is_bumped { self.injector.monitor(|it| it.revision()) + REVISION_BUMP } else { 0 };
         // The checks need the restored keys before the first client arrives.
-        let cut = self.links.cut(self.numbers().map(|member| (CLIENTS, member)).collect());
+        let cut = self.network.links.cut(self.numbers().map(|member| (CLIENTS, member)).collect());
         let restored = async {
             self.boot(Some(Backup { file: &file, bump })).await?;
             let all = RangeRequest { serializable: true, ..RangeRequest::all() };
@@ -190,7 +190,7 @@ impl Cluster {
             Ok(())
         };
         let restored: Result = restored.await;
-        self.links.heal(cut);
+        self.network.links.heal(cut);
         restored.inspect_err(|error| self.member(1).reporter.failed(&format!("restore: {error}")))
     }
 }

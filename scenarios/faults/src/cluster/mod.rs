@@ -26,7 +26,6 @@ use futures_util::future::{join_all, try_join_all};
 use reports::Tone;
 use tonic::Status;
 
-use self::links::Links;
 use self::member::Member;
 pub(crate) use self::member::configs;
 use self::network::PeerNetwork;
@@ -43,7 +42,6 @@ pub(crate) struct Cluster {
     /// A member keeps its place after its removal, because its number must stay valid.
     members: Mutex<Vec<Arc<Member>>>,
     network: PeerNetwork,
-    links: Links,
     injector: Injector,
     /// Keeps kills, restarts and restores apart.
     lifecycle: tokio::sync::Mutex<()>,
@@ -88,9 +86,8 @@ impl Cluster {
         injector: Injector,
     ) -> Result<Arc<Self>> {
         let (lifecycle, healed, snapshot) = Default::default();
-        let (members, links) =
-            (Mutex::new(members.into_iter().map(Arc::new).collect()), network.links.clone());
-        let cluster = Self { members, network, links, injector, lifecycle, healed, snapshot };
+        let members = Mutex::new(members.into_iter().map(Arc::new).collect());
+        let cluster = Self { members, network, injector, lifecycle, healed, snapshot };
         cluster.boot(None).await?;
         Ok(Arc::new(cluster))
     }
