@@ -3,15 +3,16 @@
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use detcd_client::{Channel, Client};
+use launcher::Process;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 pub(crate) struct Served {
-    child: Child,
+    _child: Process,
     pub(crate) variables: BTreeMap<String, String>,
     _folder: TempDir,
 }
@@ -20,17 +21,14 @@ impl Served {
     pub(crate) fn start(flags: &[&str]) -> Self {
         let (mut command, folder) = (Command::new(crate::PROGRAM), TempDir::new().unwrap());
         command.arg("serve").args(flags).env("TMPDIR", folder.path()).stdout(Stdio::piped());
-        let mut child = command.spawn().unwrap();
+        let mut child = Process::spawn(&mut command).unwrap();
         let variable = |line: String| {
             let (name, value) = line.strip_prefix("export ")?.split_once('=')?;
             Some((name.to_owned(), value.to_owned()))
         };
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        Self {
-            child,
-            variables: lines.map_while(|line| variable(line.ok()?)).collect(),
-            _folder: folder,
-        }
+        let variables = lines.map_while(|line| variable(line.ok()?)).collect();
+        Self { _child: child, variables, _folder: folder }
     }
 
     pub(crate) fn endpoint(&self, member: usize) -> &str {
@@ -60,13 +58,6 @@ impl Served {
     pub(crate) fn holds(&self, condition: &str) -> bool {
         let body = json!({ "condition": condition, "timeout": "0s" }).to_string();
         self.control("POST /v1/wait", &body).0 == 200
-    }
-}
-
-impl Drop for Served {
-    fn drop(&mut self) {
-        _ = self.child.kill();
-        _ = self.child.wait();
     }
 }
 
