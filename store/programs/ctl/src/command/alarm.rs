@@ -2,12 +2,12 @@
 
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::{AlarmRequest, AlarmResponse, AlarmType};
-use serde::Serialize;
 
 use crate::cli::{Alarm, Global};
 use crate::failure::Result;
 use crate::output::Say;
-use crate::print::{Header, Ids, Report, Style, header, header_fields};
+use crate::print::json::{Json, header, object};
+use crate::print::{Ids, Report, Style, header_fields};
 use crate::session::{Session, repeated};
 
 pub async fn run(alarm: &Alarm, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
@@ -33,21 +33,6 @@ pub async fn run(alarm: &Alarm, global: &Global, style: &Style, say: &mut impl S
     Ok(())
 }
 
-#[derive(Serialize)]
-struct Alarms {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    header: Option<Header>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    alarms: Vec<AlarmJson>,
-}
-
-#[derive(Serialize)]
-struct AlarmJson {
-    #[serde(rename = "memberID")]
-    member_id: u64,
-    alarm: i32,
-}
-
 pub fn report(answer: &AlarmResponse) -> Report {
     let alarms = || answer.alarms.iter();
     let lines =
@@ -63,9 +48,8 @@ pub fn report(answer: &AlarmResponse) -> Report {
         }));
         fields
     };
-    let json = Alarms {
-        header: header(&answer.header),
-        alarms: alarms().map(|it| AlarmJson { member_id: it.member_id, alarm: it.alarm }).collect(),
-    };
-    Report::of_lines(lines).fields(fields).json(&json).protobuf(answer)
+    let list = alarms().map(|it| object().with("memberID", it.member_id).with("alarm", it.alarm));
+    let json =
+        object().optional("header", header(&answer.header)).optional("alarms", Json::list(list));
+    Report::of_lines(lines).fields(fields).json(json).protobuf(answer)
 }

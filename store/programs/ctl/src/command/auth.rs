@@ -5,23 +5,18 @@ use detcd_api::etcdserverpb::{
     AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthStatusRequest,
     AuthStatusResponse, AuthUserGrantRoleRequest, ResponseHeader,
 };
-use serde::Serialize;
 
 use crate::cli::{Auth, Global};
 use crate::failure::{Failure, Result};
 use crate::output::Say;
-use crate::print::{Header, Report, Style, header, header_fields};
+use crate::print::json::{header, object};
+use crate::print::{Report, Style, header_fields};
 use crate::session::{Session, repeated, sent};
-
-#[derive(Serialize)]
-struct HeaderOnly {
-    header: Option<Header>,
-}
 
 /// Builds the output of a command whose response contains only a header.
 pub(super) fn done(line: String, answer: &Option<ResponseHeader>) -> Report {
-    let json = HeaderOnly { header: header(answer) };
-    Report::of_lines([line]).fields(|ids| header_fields(answer, ids)).json(&json)
+    let json = object().with("header", header(answer));
+    Report::of_lines([line]).fields(|ids| header_fields(answer, ids)).json(json)
 }
 
 pub async fn auth(auth: &Auth, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
@@ -62,29 +57,13 @@ async fn enable(session: &Session) -> Result<()> {
     sent!(session, auth.auth_enable(AuthEnableRequest {})).await.map(drop)
 }
 
-#[derive(Serialize)]
-struct Status {
-    header: Option<Header>,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    enabled: bool,
-    #[serde(rename = "authRevision")]
-    auth_revision: u64,
-}
-
 pub fn status(answer: &AuthStatusResponse) -> Report {
     let AuthStatusResponse { enabled, auth_revision, .. } = answer;
     let lines =
         [format!("Authentication Status: {enabled}"), format!("AuthRevision: {auth_revision}")];
-    let json =
-        Status { header: header(&answer.header), enabled: *enabled, auth_revision: *auth_revision };
-    Report::of_lines(lines).json(&json).protobuf(answer)
-}
-
-#[derive(Serialize)]
-pub(super) struct Names {
-    pub(super) header: Option<Header>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) users: Option<Vec<String>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) roles: Option<Vec<String>>,
+    let json = object()
+        .with("header", header(&answer.header))
+        .optional("enabled", enabled)
+        .with("authRevision", auth_revision);
+    Report::of_lines(lines).json(json).protobuf(answer)
 }

@@ -2,12 +2,12 @@
 
 use detcd_api::etcdserverpb::downgrade_request::DowngradeAction;
 use detcd_api::etcdserverpb::{DowngradeRequest, DowngradeResponse};
-use serde::Serialize;
 
 use crate::cli::{Downgrade, Global};
 use crate::failure::{Failure, Result};
 use crate::output::Say;
-use crate::print::{Header, Report, Style, header};
+use crate::print::json::{header, object};
+use crate::print::{Report, Style};
 use crate::session::{Session, sent};
 
 pub async fn run(
@@ -37,18 +37,10 @@ fn target(arguments: &[String]) -> Result<String> {
     }
 }
 
-#[derive(Serialize)]
-struct DowngradeJson<'a> {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    header: Option<Header>,
-    #[serde(skip_serializing_if = "str::is_empty")]
-    version: &'a str,
-}
-
 pub fn report(action: &str, answer: &DowngradeResponse) -> Report {
     let version = &answer.version;
-    let json = DowngradeJson { header: header(&answer.header), version };
+    let json = object().optional("header", header(&answer.header)).optional("version", version);
     Report::of_lines([format!("Downgrade {action} success, cluster version {version}")])
-        .json(&json)
+        .json(json)
         .protobuf(answer)
 }

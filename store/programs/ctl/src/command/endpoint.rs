@@ -11,9 +11,9 @@ use crate::cli::{Endpoint, Endpoints, Global, Hashkv};
 use crate::duration::Moment;
 use crate::failure::{Failure, Result};
 use crate::output::Say;
-use crate::print::{Answer, Header, Health, Ids, Report, Style, header, header_fields, is_default};
+use crate::print::json::{Json, header, object};
+use crate::print::{Answer, Health, Ids, Report, Style, header_fields};
 use crate::session::{Session, repeated};
-use serde::Serialize;
 
 /// Reading this key shows whether the cluster has a quorum.
 const HEALTH_KEY: &[u8] = b"health";
@@ -148,23 +148,6 @@ async fn hashkv(hashkv: &Hashkv, global: &Global, style: &Style, say: &mut impl 
     missing.map_or(Ok(()), Err)
 }
 
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct EndpointHashJson<'a> {
-    endpoint: &'a str,
-    #[serde(rename = "HashKV")]
-    hash: HashBody,
-}
-
-#[derive(Serialize)]
-struct HashBody {
-    header: Option<Header>,
-    hash: u32,
-    compact_revision: i64,
-    #[serde(skip_serializing_if = "is_default")]
-    hash_revision: i64,
-}
-
 pub fn hashes(all: &[(String, HashKvResponse)]) -> Report {
     let cells = |(endpoint, answer): &(String, HashKvResponse)| {
         vec![endpoint.clone(), answer.hash.to_string(), answer.hash_revision.to_string()]
@@ -183,18 +166,16 @@ pub fn hashes(all: &[(String, HashKvResponse)]) -> Report {
         };
         all.iter().flat_map(of).collect()
     };
-    let json = all.iter().map(|(endpoint, answer)| EndpointHashJson {
-        endpoint,
-        hash: HashBody {
-            header: header(&answer.header),
-            hash: answer.hash,
-            compact_revision: answer.compact_revision,
-            hash_revision: answer.hash_revision,
-        },
+    let json = all.iter().map(|(endpoint, answer)| {
+        let hash = object()
+            .with("header", header(&answer.header))
+            .with("hash", answer.hash)
+            .with("compact_revision", answer.compact_revision)
+            .optional("hash_revision", answer.hash_revision);
+        object().with("Endpoint", endpoint).with("HashKV", hash)
     });
-    let json: Vec<_> = json.collect();
     Report::of_lines(rows.iter().map(|row| row.join(", ")))
         .fields(fields)
-        .json(&json)
+        .json(Json::list(json))
         .table(&["ENDPOINT", "HASH", "HASH REVISION"], &rows)
 }

@@ -5,7 +5,6 @@ use detcd_api::etcdserverpb::{
     LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseTimeToLiveRequest,
     LeaseTimeToLiveResponse, ResponseHeader,
 };
-use serde::Serialize;
 
 use super::auth::done;
 use super::ids;
@@ -13,7 +12,8 @@ use super::lease_keep_alive::Renewal;
 use crate::cli::{Global, KeepAlive, Lease};
 use crate::failure::{Failure, Result};
 use crate::output::Say;
-use crate::print::{Header, Ids, Report, Style, encode_base64, header, header_fields, quoted};
+use crate::print::json::{Json, embedded_header, object};
+use crate::print::{Ids, Report, Style, encode_base64, header_fields, quoted};
 use crate::session::{Session, repeated, sent};
 
 pub async fn run(lease: &Lease, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
@@ -54,26 +54,13 @@ pub async fn run(lease: &Lease, global: &Global, style: &Style, say: &mut impl S
     Ok(())
 }
 
-#[derive(Serialize)]
-struct GrantJson {
-    #[serde(flatten)]
-    header: Option<Header>,
-    #[serde(rename = "ID")]
-    id: i64,
-    #[serde(rename = "TTL")]
-    ttl: i64,
-    #[serde(rename = "Error")]
-    error: String,
-}
-
 pub fn granted(answer: &LeaseGrantResponse) -> Report {
     let (id, ttl) = (answer.id, answer.ttl);
     let lines = [format!("lease {} granted with TTL({ttl}s)", Ids::hex_lease(id))];
-    let header = header(&answer.header);
-    let json = GrantJson { header, id, ttl, error: answer.error.clone() };
+    let json = embedded_header(&answer.header).with("ID", id).with("TTL", ttl);
     Report::of_lines(lines)
         .fields(|ids| id_fields(&answer.header, id, ttl, ids))
-        .json(&json)
+        .json(json.with("Error", &answer.error))
         .protobuf(answer)
 }
 
@@ -85,17 +72,6 @@ fn id_fields(header: &Option<ResponseHeader>, id: i64, ttl: i64, ids: Ids) -> Ve
 
 pub fn revoked(id: i64, answer: &LeaseRevokeResponse) -> Report {
     done(format!("lease {} revoked", Ids::hex_lease(id)), &answer.header).protobuf(answer)
-}
-
-#[derive(Serialize)]
-struct TimeToLiveJson {
-    #[serde(flatten)]
-    header: Option<Header>,
-    id: i64,
-    ttl: i64,
-    #[serde(rename = "granted-ttl")]
-    granted_ttl: i64,
-    keys: Option<Vec<String>>,
 }
 
 pub fn left(answer: &LeaseTimeToLiveResponse, with_keys: bool) -> Report {
@@ -117,22 +93,13 @@ pub fn left(answer: &LeaseTimeToLiveResponse, with_keys: bool) -> Report {
         fields.extend(keys.iter().map(|key| format!("\"Key\" : {}", quoted(key))));
         fields
     };
-    let report = Report::of_lines([line]).fields(fields).protobuf(answer);
-    let (id, ttl, granted_ttl) = (*id, *ttl, *granted_ttl);
-    let keys = (!keys.is_empty()).then(|| keys.iter().map(|key| encode_base64(key)).collect());
-    report.json(&TimeToLiveJson { header: header(&answer.header), id, ttl, granted_ttl, keys })
-}
-
-#[derive(Serialize)]
-struct LeasesJson {
-    #[serde(flatten)]
-    header: Option<Header>,
-    leases: Vec<Id>,
-}
-
-#[derive(Serialize)]
-struct Id {
-    id: i64,
+    let keys: Vec<_> = keys.iter().map(|key| encode_base64(key)).collect();
+    let json = embedded_header(&answer.header)
+        .with("id", id)
+        .with("ttl", ttl)
+        .with("granted-ttl", granted_ttl)
+        .with("keys", (!keys.is_empty()).then_some(keys));
+    Report::of_lines([line]).fields(fields).json(json).protobuf(answer)
 }
 
 pub fn listed(answer: &LeaseLeasesResponse) -> Report {
@@ -144,26 +111,16 @@ pub fn listed(answer: &LeaseLeasesResponse) -> Report {
         fields.extend(ids.iter().map(|id| format!("\"ID\" : {}", style.lease(*id))));
         fields
     };
-    let leases = ids.iter().map(|id| Id { id: *id }).collect();
-    let json = LeasesJson { header: header(&answer.header), leases };
-    Report::of_lines(lines).fields(fields).json(&json).protobuf(answer)
-}
-
-#[derive(Serialize)]
-struct KeepAliveJson {
-    #[serde(flatten)]
-    header: Option<Header>,
-    #[serde(rename = "ID")]
-    id: i64,
-    #[serde(rename = "TTL")]
-    ttl: i64,
+    let leases = Json::list(ids.iter().map(|id| object().with("id", id)));
+    let json = embedded_header(&answer.header).with("leases", leases);
+    Report::of_lines(lines).fields(fields).json(json).protobuf(answer)
 }
 
 pub fn kept(answer: &LeaseKeepAliveResponse) -> Report {
     let (id, ttl) = (answer.id, answer.ttl);
     Report::of_lines([format!("lease {} keepalived with TTL({ttl})", Ids::hex_lease(id))])
         .fields(|ids| id_fields(&answer.header, id, ttl, ids))
-        .json(&KeepAliveJson { header: header(&answer.header), id, ttl })
+        .json(embedded_header(&answer.header).with("ID", id).with("TTL", ttl))
         .protobuf(answer)
 }
 

@@ -2,13 +2,13 @@
 
 use detcd_api::etcdserverpb::{DefragmentRequest, MoveLeaderRequest, StatusRequest};
 use openraft_rt::Instant as _;
-use serde::Serialize;
 
 use super::{endpoint, ids};
 use crate::cli::{Defrag, Global, MoveLeader};
 use crate::duration::{self, Moment};
 use crate::failure::{Failure, Result};
 use crate::output::Say;
+use crate::print::json::object;
 use crate::print::{Report, Style};
 use crate::session::{Session, sent};
 
@@ -39,9 +39,6 @@ pub async fn defrag(defrag: &Defrag, global: &Global, say: &mut impl Say) -> Res
     if failed { Err(Failure { text: None, code: 1 }) } else { Ok(()) }
 }
 
-#[derive(Serialize)]
-struct Empty {}
-
 /// Finds the leader among the endpoints, and asks it to transfer its leadership.
 pub async fn move_leader(
     command: &MoveLeader,
@@ -60,7 +57,7 @@ pub async fn move_leader(
         }
         sent!(session, maintenance.move_leader(MoveLeaderRequest { target_id })).await?;
         let line = format!("Leadership transferred from {member:x} to {target_id:x}");
-        let report = Report::of_lines([line]).fields(|_| Vec::new()).json(&Empty {});
+        let report = Report::of_lines([line]).fields(|_| Vec::new()).json(object());
         say(&report.print(style)?);
         return Ok(());
     }

@@ -4,15 +4,13 @@ use detcd_api::etcdserverpb::{
     self as rpc, MemberAddRequest, MemberAddResponse, MemberListRequest, MemberPromoteRequest,
     MemberRemoveRequest, MemberUpdateRequest, ResponseHeader,
 };
-use serde::Serialize;
 
 use super::{get, ids};
 use crate::cli::{Global, Member, MemberAdd, MemberUpdate};
 use crate::failure::{Failure, Result};
 use crate::output::Say;
-use crate::print::{
-    Answer, Header, Ids, MemberJson, Report, Style, header_fields, header_with_ids, member_fields,
-};
+use crate::print::json::{self, Json, header_with_ids, object};
+use crate::print::{Answer, Ids, Report, Style, header_fields, member_fields};
 use crate::session::{Session, repeated, sent};
 
 pub async fn run(
@@ -113,13 +111,6 @@ fn check_url(url: &str) -> Result<()> {
     }
 }
 
-#[derive(Serialize)]
-struct Added<'a> {
-    header: Option<Header>,
-    member: Option<MemberJson<'a>>,
-    members: Vec<MemberJson<'a>>,
-}
-
 /// The output of `member add`: the new member's id, and the environment variables for starting it.
 pub fn added(name: &str, answer: &MemberAddResponse) -> Report {
     let member = answer.member.clone().unwrap_or_default();
@@ -137,22 +128,17 @@ pub fn added(name: &str, answer: &MemberAddResponse) -> Report {
         format!("ETCD_INITIAL_ADVERTISE_PEER_URLS=\"{}\"", member.peer_ur_ls.join(",")),
         "ETCD_INITIAL_CLUSTER_STATE=\"existing\"".to_owned(),
     ];
-    let json = |hex| Added {
-        header: header_with_ids(&answer.header, hex),
-        member: answer.member.as_ref().map(|member| MemberJson::new(member, hex)),
-        members: answer.members.iter().map(|member| MemberJson::new(member, hex)).collect(),
+    let json = |hex| {
+        object()
+            .with("header", header_with_ids(&answer.header, hex))
+            .with("member", Json::or_null(answer.member.as_ref().map(|it| json::member(it, hex))))
+            .with("members", json::members(&answer.members, hex))
     };
     Report::of_lines(lines)
         .fields(|ids| fields(&answer.header, std::slice::from_ref(&member), ids))
-        .json(&json(false))
-        .hex_json(&json(true))
+        .json(json(false))
+        .hex_json(json(true))
         .protobuf(answer)
-}
-
-#[derive(Serialize)]
-struct Changed<'a> {
-    header: Option<Header>,
-    members: Vec<MemberJson<'a>>,
 }
 
 pub fn changed(
@@ -162,14 +148,15 @@ pub fn changed(
     members: &[rpc::Member],
 ) -> Report {
     let cluster = answer.as_ref().map_or(0, |header| header.cluster_id);
-    let json = |hex| Changed {
-        header: header_with_ids(answer, hex),
-        members: members.iter().map(|member| MemberJson::new(member, hex)).collect(),
+    let json = |hex| {
+        object()
+            .with("header", header_with_ids(answer, hex))
+            .with("members", json::members(members, hex))
     };
     Report::of_lines([format!("Member {id:16x} {what} cluster {cluster:16x}")])
         .fields(|ids| fields(answer, members, ids))
-        .json(&json(false))
-        .hex_json(&json(true))
+        .json(json(false))
+        .hex_json(json(true))
 }
 
 fn fields(header: &Option<ResponseHeader>, members: &[rpc::Member], ids: Ids) -> Vec<String> {

@@ -8,15 +8,15 @@ use detcd_api::etcdserverpb::{
     AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGetRequest, AuthRoleGetResponse,
     AuthRoleGrantPermissionRequest, AuthRoleListRequest, AuthRoleRevokePermissionRequest,
 };
-use serde::Serialize;
 
-use super::auth::{Names, done};
+use super::auth::done;
 use super::ids;
 use crate::cli::{Global, Permission, Role};
 use crate::failure::{Failure, Result};
 use crate::key_range::KeyRange;
 use crate::output::Say;
-use crate::print::{Header, Ids, Report, Style, encode_base64, header, header_fields, quoted};
+use crate::print::json::{Json, header, object};
+use crate::print::{Ids, Report, Style, encode_base64, header_fields, quoted};
 use crate::session::{Session, repeated, sent};
 
 pub async fn run(role: &Role, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
@@ -67,15 +67,14 @@ async fn role_list(global: &Global) -> Result<Report> {
     let session = Session::open(global).await?;
     let request = AuthRoleListRequest {};
     let answer = repeated!(session, auth.role_list(request)).await?;
-    let roles = Some(answer.roles.clone());
-    let json = Names { header: header(&answer.header), users: None, roles };
+    let json = object().with("header", header(&answer.header)).with("roles", &answer.roles);
     let names: String = answer.roles.iter().map(|name| format!(" \"{name}\"")).collect();
     let fields = |ids: Ids| {
         let mut fields = header_fields(&answer.header, ids);
         fields.push(format!("\"Roles\" :{names}"));
         fields
     };
-    Ok(Report::of_lines(answer.roles.clone()).fields(fields).json(&json).protobuf(&answer))
+    Ok(Report::of_lines(answer.roles.clone()).fields(fields).json(json).protobuf(&answer))
 }
 
 async fn role_grant(permission: &Permission, global: &Global) -> Result<Report> {
@@ -173,22 +172,6 @@ pub fn revoked(role: &str, range: &KeyRange) -> String {
     }
 }
 
-#[derive(Serialize)]
-struct RoleJson {
-    header: Option<Header>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    perm: Vec<PermissionJson>,
-}
-
-#[derive(Serialize)]
-struct PermissionJson {
-    #[serde(rename = "permType", skip_serializing_if = "crate::print::is_default")]
-    kind: i32,
-    key: String,
-    #[serde(skip_serializing_if = "String::is_empty")]
-    range_end: String,
-}
-
 pub fn permits(role: &str, answer: &AuthRoleGetResponse) -> Report {
     let fields = |ids: Ids| {
         let mut fields = header_fields(&answer.header, ids);
@@ -202,14 +185,15 @@ pub fn permits(role: &str, answer: &AuthRoleGetResponse) -> Report {
         }));
         fields
     };
-    let perm = answer.perm.iter().map(|perm| PermissionJson {
-        kind: perm.perm_type,
-        key: encode_base64(&perm.key),
-        range_end: encode_base64(&perm.range_end),
+    let perm = answer.perm.iter().map(|perm| {
+        object()
+            .optional("permType", perm.perm_type)
+            .with("key", encode_base64(&perm.key))
+            .optional("range_end", encode_base64(&perm.range_end))
     });
-    let json = RoleJson { header: header(&answer.header), perm: perm.collect() };
+    let json = object().with("header", header(&answer.header)).optional("perm", Json::list(perm));
     let lines = role_lines(role, &answer.perm);
-    Report::of_lines(lines).fields(fields).json(&json).protobuf(answer)
+    Report::of_lines(lines).fields(fields).json(json).protobuf(answer)
 }
 
 /// The permissions of a role in the simple format.

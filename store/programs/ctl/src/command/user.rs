@@ -7,13 +7,14 @@ use detcd_api::etcdserverpb::{
     AuthUserRevokeRoleRequest,
 };
 
-use super::auth::{Names, done};
+use super::auth::done;
 use super::ids;
 use super::role::permits;
 use crate::cli::{Global, Passwd, User, UserAdd, UserGet};
 use crate::failure::{Failure, Result};
 use crate::output::Say;
-use crate::print::{Report, Style, header};
+use crate::print::json::{header, object};
+use crate::print::{Report, Style};
 use crate::session::{Session, repeated, sent};
 use crate::terminal::{end_of_prompt, secret_line};
 
@@ -79,9 +80,8 @@ async fn user_list(global: &Global) -> Result<Report> {
     let session = Session::open(global).await?;
     let request = AuthUserListRequest {};
     let answer = repeated!(session, auth.user_list(request)).await?;
-    let users = Some(answer.users.clone());
-    let json = Names { header: header(&answer.header), users, roles: None };
-    Ok(Report::of_lines(answer.users.clone()).json(&json).protobuf(&answer))
+    let json = object().with("header", header(&answer.header)).with("users", &answer.users);
+    Ok(Report::of_lines(answer.users.clone()).json(json).protobuf(&answer))
 }
 
 async fn user_passwd(passwd: &Passwd, global: &Global) -> Result<Report> {
@@ -176,7 +176,6 @@ fn print(text: &str) {
 pub fn roles_of(name: &str, answer: &AuthUserGetResponse) -> Report {
     let names: String = answer.roles.iter().map(|role| format!(" {role}")).collect();
     let lines = [format!("User: {name}"), format!("Roles:{names}")];
-    let roles = (!answer.roles.is_empty()).then(|| answer.roles.clone());
-    let json = Names { header: header(&answer.header), users: None, roles };
-    Report::of_lines(lines).json(&json).protobuf(answer)
+    let json = object().with("header", header(&answer.header)).optional("roles", &answer.roles);
+    Report::of_lines(lines).json(json).protobuf(answer)
 }

@@ -2,7 +2,7 @@
 
 pub(crate) mod changes;
 mod fields;
-mod json;
+pub(crate) mod json;
 pub(crate) mod readable;
 mod report;
 mod simple;
@@ -20,7 +20,6 @@ use prost::Message as _;
 pub use self::report::Report;
 
 pub(crate) use self::fields::{Ids, header_fields, member_fields, quoted};
-pub(crate) use self::json::{Header, Member as MemberJson, header, header_with_ids, is_default};
 pub(crate) use self::table::{render, size};
 use crate::cli::Global;
 use crate::failure::{Failure, Result};
@@ -90,7 +89,7 @@ impl Style {
         }
         match (self.format, answer) {
             (Format::Simple, _) => Ok(simple::print(answer, self.hex)),
-            (Format::Json, _) => json::print(answer, self.hex),
+            (Format::Json, _) => Ok(json::print(answer, self.hex)),
             (Format::Fields, _) => fields::print(answer, Ids { hex: self.hex })
                 .ok_or_else(|| Failure::feature("fields not supported as output format")),
             (Format::Protobuf, _) => protobuf(answer)

@@ -1,8 +1,8 @@
 //! Output that a command formats itself, for response types that the shared printers do not handle.
 
 use prost::Message;
-use serde::Serialize;
 
+use super::json::Json;
 use super::{Format, Ids, Style};
 use crate::failure::{Failure, Result};
 
@@ -33,14 +33,14 @@ impl Report {
     }
 
     #[must_use]
-    pub(crate) fn json(self, value: &impl Serialize) -> Self {
-        Self { json: json_line(value), ..self }
+    pub(crate) fn json(self, value: impl Into<Json>) -> Self {
+        Self { json: Some(value.into().line()), ..self }
     }
 
     /// Sets the JSON output for `--hex`. Only the `member` commands need this.
     #[must_use]
-    pub(crate) fn hex_json(self, value: &impl Serialize) -> Self {
-        Self { hex_json: json_line(value), ..self }
+    pub(crate) fn hex_json(self, value: impl Into<Json>) -> Self {
+        Self { hex_json: Some(value.into().line()), ..self }
     }
 
     #[must_use]
@@ -66,11 +66,6 @@ impl Report {
         };
         text.ok_or_else(|| Failure::feature(format!("{name} not supported as output format")))
     }
-}
-
-/// The printed types contain no maps, so serialization cannot fail.
-fn json_line(value: &impl Serialize) -> Option<String> {
-    serde_json::to_string(value).ok().map(|line| line + "\n")
 }
 
 fn text(lines: impl IntoIterator<Item = String>) -> String {
