@@ -19,7 +19,7 @@ use detcd_runtime::tokio::raise_descriptor_limit;
 
 use self::cli::{Cli, Command, Snapshot};
 use self::file::SnapshotPath;
-use self::print::{Hash, Style};
+use self::print::Hash;
 use crate::command::ids::one;
 use crate::command::versions;
 use crate::completion;
@@ -31,12 +31,12 @@ pub use self::folders::RESCUED_PREFIX;
 pub async fn run(cli: &Cli) -> Result<Vec<u8>> {
     // A large database has thousands of files.
     raise_descriptor_limit();
-    let style = Style::new(&cli.write_out)?;
+    let style = print::style(&cli.write_out)?;
     match &cli.command {
         Command::Snapshot(command) => snapshot(command, &cli.write_out).await,
         Command::Hashkv { arguments, rev } => {
             let path = one(arguments, "hashkv requires exactly one argument")?;
-            style.hash(&hash(path, *rev)?)
+            hash(path, *rev)?.report().print(&style)
         }
         Command::Defrag { data_dir, wal_dir } => {
             defrag::defrag(data_dir, wal_dir, cli.timeout).await?;
@@ -61,7 +61,8 @@ pub async fn snapshot(command: &Snapshot, write_out: &str) -> Result<Vec<u8>> {
     match command {
         Snapshot::Status { arguments } => {
             let path = one(arguments, "snapshot status requires exactly one argument")?;
-            Style::new(write_out)?.status(&status::status(path)?)
+            let style = print::style(write_out)?;
+            status::status(path)?.report().print(&style)
         }
         Snapshot::Restore(flags) => {
             raise_descriptor_limit();

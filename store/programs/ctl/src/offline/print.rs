@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use crate::failure::{Failure, Result};
-use crate::print::{render, size};
+use crate::print::{Format, Report, Style, size};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -24,80 +24,50 @@ pub(super) struct Hash {
     pub(super) compact_revision: i64,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Style {
-    Simple,
-    Fields,
-    Json,
-    Table,
+pub(super) fn style(name: &str) -> Result<Style> {
+    match Format::named(name)? {
+        Format::Protobuf => Err(Failure::feature("unsupported output format")),
+        format => Ok(Style { format, hex: false }),
+    }
 }
 
-impl Style {
-    pub(super) fn new(name: &str) -> Result<Self> {
-        match name {
-            "simple" => Ok(Self::Simple),
-            "fields" => Ok(Self::Fields),
-            "json" => Ok(Self::Json),
-            "table" => Ok(Self::Table),
-            _ => Err(Failure::feature("unsupported output format")),
-        }
-    }
-
-    pub(super) fn status(self, status: &Status) -> Result<Vec<u8>> {
-        let cells = [
-            format!("{:x}", status.hash),
-            status.revision.to_string(),
-            status.total_key.to_string(),
-            size(i64::try_from(status.total_size).unwrap_or(i64::MAX)),
-            status.version.clone(),
+impl Status {
+    pub(super) fn report(&self) -> Report {
+        let Self { hash, revision, total_key, total_size, version } = self;
+        let size = size(i64::try_from(*total_size).unwrap_or(i64::MAX));
+        let cells = vec![
+            format!("{hash:x}"),
+            revision.to_string(),
+            total_key.to_string(),
+            size,
+            version.clone(),
         ];
-        self.text(
-            status,
-            &["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "VERSION"],
-            &cells,
-            &[
-                ("Hash", status.hash.to_string()),
-                ("Revision", status.revision.to_string()),
-                ("Keys", status.total_key.to_string()),
-                ("Size", status.total_size.to_string()),
-                ("Version", status.version.clone()),
-            ],
-        )
+        let fields = vec![
+            format!("\"Hash\" : {hash}"),
+            format!("\"Revision\" : {revision}"),
+            format!("\"Keys\" : {total_key}"),
+            format!("\"Size\" : {total_size}"),
+            format!("\"Version\" : {version}"),
+        ];
+        let heads = ["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "VERSION"];
+        row(&heads, cells).fields(|_| fields.clone()).json(self)
     }
+}
 
-    pub(super) fn hash(self, hash: &Hash) -> Result<Vec<u8>> {
-        let cells =
-            [hash.hash.to_string(), hash.revision.to_string(), hash.compact_revision.to_string()];
-        self.text(
-            hash,
-            &["HASH", "HASH REVISION", "COMPACT REVISION"],
-            &cells,
-            &[
-                ("Hash", cells[0].clone()),
-                ("Hash revision", cells[1].clone()),
-                ("Compact revision", cells[2].clone()),
-            ],
-        )
+impl Hash {
+    pub(super) fn report(&self) -> Report {
+        let Self { hash, revision, compact_revision } = self;
+        let cells = vec![hash.to_string(), revision.to_string(), compact_revision.to_string()];
+        let fields = vec![
+            format!("\"Hash\" : {hash}"),
+            format!("\"Hash revision\" : {revision}"),
+            format!("\"Compact revision\" : {compact_revision}"),
+        ];
+        let heads = ["HASH", "HASH REVISION", "COMPACT REVISION"];
+        row(&heads, cells).fields(|_| fields.clone()).json(self)
     }
+}
 
-    fn text(
-        self,
-        value: &impl Serialize,
-        heads: &[&str],
-        cells: &[String],
-        fields: &[(&str, String)],
-    ) -> Result<Vec<u8>> {
-        let text = match self {
-            Self::Simple => cells.join(", ") + "\n",
-            Self::Table => render(heads, &[cells.to_vec()]),
-            Self::Fields => {
-                fields.iter().map(|(name, value)| format!("\"{name}\" : {value}\n")).collect()
-            }
-            Self::Json => {
-                let json = serde_json::to_string(value);
-                json.map_err(|error| Failure::error(error.to_string()))? + "\n"
-            }
-        };
-        Ok(text.into_bytes())
-    }
+fn row(heads: &[&str], cells: Vec<String>) -> Report {
+    Report::of_lines([cells.join(", ")]).table(heads, &[cells])
 }

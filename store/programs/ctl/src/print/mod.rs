@@ -20,7 +20,7 @@ use prost::Message as _;
 pub use self::report::Report;
 
 pub(crate) use self::fields::{Ids, header_fields, member_fields, quoted};
-pub(crate) use self::table::{render, size};
+pub(crate) use self::table::size;
 use crate::cli::Global;
 use crate::failure::{Failure, Result};
 
@@ -69,18 +69,23 @@ pub struct Health {
     pub error: Option<String>,
 }
 
+impl Format {
+    pub(crate) fn named(name: &str) -> Result<Self> {
+        match name {
+            "simple" => Ok(Self::Simple),
+            "fields" => Ok(Self::Fields),
+            "json" => Ok(Self::Json),
+            "protobuf" => Ok(Self::Protobuf),
+            "table" => Ok(Self::Table),
+            _ => Err(Failure::feature("unsupported output format")),
+        }
+    }
+}
+
 impl Style {
     /// Fails for an unknown format.
     pub fn new(global: &Global) -> Result<Self> {
-        let format = match global.write_out.as_str() {
-            "simple" => Format::Simple,
-            "fields" => Format::Fields,
-            "json" => Format::Json,
-            "protobuf" => Format::Protobuf,
-            "table" => Format::Table,
-            _ => return Err(Failure::feature("unsupported output format")),
-        };
-        Ok(Self { format, hex: global.hex })
+        Ok(Self { format: Format::named(&global.write_out)?, hex: global.hex })
     }
 
     pub fn print(&self, answer: &Answer) -> Result<Vec<u8>> {

@@ -105,7 +105,7 @@ pub(crate) fn size(bytes: i64) -> String {
 }
 
 /// Headers are centred, cells are right-aligned.
-pub(crate) fn render(heads: &[&str], rows: &[Vec<String>]) -> String {
+pub(super) fn render(heads: &[&str], rows: &[Vec<String>]) -> String {
     let width = |column: usize| {
         let cells = rows.iter().map(|row| row[column].chars().count());
         cells.chain([heads[column].len()]).max().unwrap_or(0)
