@@ -1,55 +1,45 @@
 //! Adapts clap to the syntax of etcdctl's command line.
 
 use std::any::TypeId;
+use std::collections::BTreeSet;
 use std::ffi::OsString;
+use std::sync::LazyLock;
 
-use clap::{Arg, ArgAction, Command};
+use clap::{Arg, ArgAction, Command, CommandFactory as _};
 use detcd_config::parse_integer;
 
-/// Boolean flags; `--flag`, `--flag=true` and `--flag=false` are accepted.
-const SWITCHES: [&str; 35] = [
-    "auto-compact",
-    "auto-defrag",
-    "cluster",
-    "count-only",
-    "debug",
-    "detail",
-    "dry-run",
-    "exit-code",
-    "force",
-    "from-key",
-    "hex",
-    "ignore-lease",
-    "ignore-value",
-    "insecure-skip-tls-verify",
-    "keys",
-    "keys-only",
-    "learner",
-    "leased",
-    "listen",
-    "mark-compacted",
-    "members-only",
-    "no-dest-prefix",
-    "no-password",
-    "once",
-    "physical",
-    "prefix",
-    "prev-kv",
-    "print-value-only",
-    "progress-notify",
-    "prune",
-    "range",
-    "skip-hash-check",
-    "stream",
-    "strict",
-    "tree",
-];
+use crate::{cli, offline};
+
+static SWITCHES: LazyLock<Switches> = LazyLock::new(|| {
+    let mut switches = Switches::default();
+    switches.add(&cli::Cli::command());
+    switches.add(&offline::cli::Cli::command());
+    switches
+});
 /// Flags without a value that cannot be written as `--flag=true`.
 const OTHER_SWITCHES: [&str; 5] = ["-i", "-l", "-h", "--help", "--version"];
 
-/// Boolean flags that default to true in some command. `--flag=false` must reach clap instead of being dropped.
-const SWITCHES_WITH_VALUE: [&str; 4] =
-    ["dest-insecure-transport", "insecure-discovery", "insecure-transport", "interactive"];
+/// The boolean flags of both tools; `--flag`, `--flag=true` and `--flag=false` are accepted.
+#[derive(Default)]
+struct Switches {
+    plain: BTreeSet<String>,
+    /// These default to true in some command. `--flag=false` must reach clap instead of being dropped.
+    with_value: BTreeSet<String>,
+}
+
+impl Switches {
+    fn add(&mut self, command: &Command) {
+        for flag in command.get_arguments() {
+            let name = flag.get_long().map(str::to_owned);
+            if matches!(flag.get_action(), ArgAction::SetTrue) {
+                self.plain.extend(name);
+            } else if flag.is_require_equals_set() {
+                self.with_value.extend(name);
+            }
+        }
+        command.get_subcommands().for_each(|command| self.add(command));
+    }
+}
 
 /// Parses a boolean with the spellings that Go's flags accept.
 fn boolean(text: &str) -> Option<bool> {
@@ -75,13 +65,13 @@ pub fn plain_switches(arguments: impl IntoIterator<Item = impl Into<OsString>>) 
         let switch = flag.and_then(|(name, value)| Some((name, boolean(value)?)));
         let switch = switch.filter(|(name, _)| !(has_prefix_value && *name == "prefix"));
         match switch.filter(|_| !options_end) {
-            Some((name, value)) if SWITCHES_WITH_VALUE.contains(&name) => {
+            Some((name, value)) if SWITCHES.with_value.contains(name) => {
                 plain.push(format!("--{name}={value}").into());
             }
-            Some((name, true)) if SWITCHES.contains(&name) => {
+            Some((name, true)) if SWITCHES.plain.contains(name) => {
                 plain.push(format!("--{name}").into());
             }
-            Some((name, false)) if SWITCHES.contains(&name) => {
+            Some((name, false)) if SWITCHES.plain.contains(name) => {
                 let switch = format!("--{name}");
                 plain.retain(|earlier| *earlier != *switch);
             }
@@ -147,8 +137,8 @@ fn takes_value(flag: &OsString) -> bool {
     match text.strip_prefix("--") {
         Some(name) => {
             !name.contains('=')
-                && !SWITCHES.contains(&name)
-                && !SWITCHES_WITH_VALUE.contains(&name)
+                && !SWITCHES.plain.contains(name)
+                && !SWITCHES.with_value.contains(name)
                 && !OTHER_SWITCHES.contains(&text)
         }
         // A longer argument, such as `-wjson`, already includes the flag's value.
