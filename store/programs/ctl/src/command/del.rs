@@ -1,42 +1,24 @@
 //! The `del` command.
 
-use std::os::unix::ffi::OsStrExt as _;
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::DeleteRangeRequest;
 use detcd_runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime;
 
+use super::arguments::{exclusive, key_range};
 use crate::cli::Del;
-use crate::failure::{Failure, Result};
+use crate::failure::Result;
 use crate::key_range::KeyRange;
 
 /// Delay before a range is deleted, so that the user can press Ctrl-C.
 const DELAY: Duration = Duration::from_secs(2);
 
 pub fn request(del: &Del) -> Result<DeleteRangeRequest> {
-    if del.prefix && del.from_key {
-        let text = "`--prefix` and `--from-key` cannot be set at the same time, choose one";
-        return Err(Failure::arguments(text));
-    }
-    let KeyRange { key, end } = match del.arguments.as_slice() {
-        [key] if del.prefix => KeyRange::prefix(key.as_bytes()),
-        [key] if del.from_key => KeyRange::from_key(key.as_bytes()),
-        [key] => KeyRange::one(key.as_bytes()),
-        [key, end] if !del.prefix && !del.from_key => {
-            KeyRange::between(key.as_bytes(), end.as_bytes())
-        }
-        [_, _] => {
-            let text = "too many arguments, only accept one argument when `--prefix` or \
-                        `--from-key` is set";
-            return Err(Failure::arguments(text));
-        }
-        _ => {
-            let text =
-                "del command needs one argument as key and an optional argument as range_end";
-            return Err(Failure::arguments(text));
-        }
-    };
+    exclusive("--prefix", "--from-key", del.prefix && del.from_key)?;
+    // Surplus arguments get the same error as missing ones.
+    let arguments = if del.arguments.len() > 2 { &[] } else { &del.arguments[..] };
+    let KeyRange { key, end } = key_range("del", arguments, del.prefix, del.from_key)?;
     Ok(DeleteRangeRequest { key: key.into(), range_end: end.into(), prev_kv: del.prev_kv })
 }
 

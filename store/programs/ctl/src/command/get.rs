@@ -1,10 +1,9 @@
 //! The `get` command.
 
-use std::os::unix::ffi::OsStrExt as _;
-
 use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
 use detcd_api::etcdserverpb::{RangeRequest, RangeResponse};
 
+use super::arguments::{exclusive, key_range};
 use crate::cli::{Get, Global};
 use crate::failure::{Failure, Result};
 use crate::key_range::KeyRange;
@@ -62,7 +61,9 @@ pub fn check_format(get: &Get, style: &Style) -> Result<()> {
 }
 
 pub fn request(get: &Get) -> Result<RangeRequest> {
-    let KeyRange { key, end } = keys(get)?;
+    exclusive("--prefix", "--from-key", get.prefix && get.from_key)?;
+    exclusive("--keys-only", "--count-only", get.keys_only && get.count_only)?;
+    let KeyRange { key, end } = key_range("get", &get.arguments, get.prefix, get.from_key)?;
     let (sort_order, sort_target) = sorting(get)?;
     check_bounds("Create", get.min_create_rev, get.max_create_rev)?;
     check_bounds("Mod", get.min_mod_rev, get.max_mod_rev)?;
@@ -87,30 +88,6 @@ fn check_bounds(kind: &str, min: i64, max: i64) -> Result<()> {
     match max > 0 && min > max {
         true => Err(Failure::feature(format!("getMin{kind}Rev(={min}) > getMax{kind}Rev(={max})"))),
         false => Ok(()),
-    }
-}
-
-fn keys(get: &Get) -> Result<KeyRange> {
-    if get.prefix && get.from_key {
-        let text = "`--prefix` and `--from-key` cannot be set at the same time, choose one";
-        return Err(Failure::arguments(text));
-    }
-    if get.keys_only && get.count_only {
-        let text = "`--keys-only` and `--count-only` cannot be set at the same time, choose one";
-        return Err(Failure::arguments(text));
-    }
-    match get.arguments.as_slice() {
-        [] => Err(Failure::arguments(
-            "get command needs one argument as key and an optional argument as range_end",
-        )),
-        [_, _, ..] if get.prefix || get.from_key => Err(Failure::arguments(
-            "too many arguments, only accept one argument when `--prefix` or `--from-key` is set",
-        )),
-        [key, ..] if get.prefix => Ok(KeyRange::prefix(key.as_bytes())),
-        [key, ..] if get.from_key => Ok(KeyRange::from_key(key.as_bytes())),
-        [key] => Ok(KeyRange::one(key.as_bytes())),
-        // etcdctl ignores further arguments.
-        [key, end, ..] => Ok(KeyRange::between(key.as_bytes(), end.as_bytes())),
     }
 }
 

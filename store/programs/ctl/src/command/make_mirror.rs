@@ -17,7 +17,7 @@ use detcd_api::mvccpb::{Event, KeyValue};
 use detcd_runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime as _;
 
-use super::ids;
+use super::{arguments, ids};
 use crate::cli::{Global, MakeMirror};
 use crate::failure::{Failure, Result};
 use crate::key_range::KeyRange;
@@ -83,17 +83,10 @@ struct PrefixMap {
 
 impl PrefixMap {
     fn new(mirror: &MakeMirror) -> Result<Self> {
-        let prefix = mirror.prefix.as_bytes();
-        let new_prefix = match (mirror.no_dest_prefix, mirror.dest_prefix.as_bytes()) {
-            (true, []) => &[],
-            (false, []) => prefix,
-            (false, given) => given,
-            (true, _) => {
-                let text = "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same \
-                            time, choose one";
-                return Err(Failure::arguments(text));
-            }
-        };
+        let (prefix, given) = (mirror.prefix.as_bytes(), mirror.dest_prefix.as_bytes());
+        let are_both_set = mirror.no_dest_prefix && !given.is_empty();
+        arguments::exclusive("--dest-prefix", "--no-dest-prefix", are_both_set)?;
+        let new_prefix = if mirror.no_dest_prefix || !given.is_empty() { given } else { prefix };
         Ok(Self { prefix: prefix.to_owned().into(), new_prefix: new_prefix.to_owned().into() })
     }
 

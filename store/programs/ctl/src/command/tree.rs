@@ -2,9 +2,9 @@
 
 use detcd_api::mvccpb::KeyValue;
 
-use super::get;
+use super::{arguments, get};
 use crate::cli::{Get, Global};
-use crate::failure::{Failure, Result};
+use crate::failure::Result;
 use crate::output::Say;
 use crate::print::{Format, Style, readable, size};
 
@@ -26,9 +26,8 @@ pub(super) async fn run(
         ("--sort-by", !get.sort_by.is_empty()),
         ("--write-out", style.format != Format::Simple),
     ];
-    if let Some((flag, _)) = conflicts.iter().find(|(_, is_set)| *is_set) {
-        let text = format!("`--tree` and `{flag}` cannot be set at the same time, choose one");
-        return Err(Failure::arguments(text));
+    for (flag, is_set) in conflicts {
+        arguments::exclusive("--tree", flag, is_set)?;
     }
     let mut get = get.clone();
     if get.arguments.is_empty() {
