@@ -3,9 +3,7 @@
 use std::os::unix::ffi::OsStrExt as _;
 
 use detcd_api::etcdserverpb::{RangeRequest, RangeResponse};
-use detcd_api::v3electionpb::{
-    CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ResignRequest,
-};
+use detcd_api::v3electionpb::{CampaignRequest, LeaderRequest, LeaderResponse, ResignRequest};
 
 use super::lease_session::{Interrupts, LeaseSession};
 use crate::cli::{Elect, Global};
@@ -16,6 +14,7 @@ use crate::session::{Session, is_transient, repeated, sent};
 
 /// The TTL of the candidate's lease. A crashed leader is replaced after this time.
 const TTL_SECONDS: i64 = 60;
+const EXPIRED: &str = "elect: session expired";
 
 /// Campaigns and stays leader until the program is interrupted. With `--listen`, prints the leader
 /// instead.
@@ -49,51 +48,20 @@ async fn campaign(
         };
         async move { session.client.election().campaign(request).await }
     };
-    let done = tokio::select! {
-        biased;
-        () = interrupts.next() => Err(Failure::error("context canceled")),
-        elected = lease_session.win(ask) => match elected {
-            Err(failure) => Err(failure),
-            Ok(None) => Err(Failure::error("elect: session expired")),
-            Ok(Some(CampaignResponse { leader, .. })) => {
-                let leader = leader.unwrap_or_default();
-                let holding = async {
-                    show(lease_session.session().await?, &leader, style, say).await?;
-                    lead(leader, &mut lease_session, &mut interrupts).await
-                };
-                holding.await
-            }
-        }
+    let leading = async {
+        let elected = interrupts.cancel(lease_session.win(ask)).await?;
+        let leader = elected.ok_or_else(|| Failure::error(EXPIRED))?.leader.unwrap_or_default();
+        let session = lease_session.session().await?;
+        let found = repeated!(session, kv.range(RangeRequest::key(leader.key.clone()))).await?;
+        say(&style.print(&Answer::Range(found))?);
+        lease_session.hold(&mut interrupts, EXPIRED).await?;
+        let session = lease_session.session().await?;
+        let request = ResignRequest { leader: Some(leader) };
+        sent!(session, election.resign(request)).await.map(drop)
     };
+    let done = leading.await;
     lease_session.end().await;
     done
-}
-
-async fn show(
-    session: &Session,
-    leader: &LeaderKey,
-    style: &Style,
-    say: &mut impl Say,
-) -> Result<()> {
-    let found = repeated!(session, kv.range(RangeRequest::key(leader.key.clone()))).await?;
-    say(&style.print(&Answer::Range(found))?);
-    Ok(())
-}
-
-async fn lead(
-    leader: LeaderKey,
-    lease_session: &mut LeaseSession,
-    interrupts: &mut Interrupts,
-) -> Result<()> {
-    tokio::select! {
-        biased;
-        () = interrupts.next() => {
-            let session = lease_session.session().await?;
-            let request = ResignRequest { leader: Some(leader) };
-            sent!(session, election.resign(request)).await.map(drop)
-        }
-        () = lease_session.expired() => Err(Failure::error("elect: session expired")),
-    }
 }
 
 async fn observe(name: &[u8], global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {

@@ -97,6 +97,15 @@ impl LeaseSession {
         }
     }
 
+    /// Keeps renewing the lease until the program is interrupted. Fails with `loss` if the lease expires first.
+    pub(super) async fn hold(&mut self, interrupts: &mut Interrupts, loss: &str) -> Result<()> {
+        tokio::select! {
+            biased;
+            () = interrupts.next() => Ok(()),
+            () = self.expired() => Err(Failure::error(loss)),
+        }
+    }
+
     /// Returns the session for use by other requests. Reconnects first if the connection is closed.
     pub(super) async fn session(&mut self) -> Result<&Session> {
         self.renewal.session().await
@@ -124,6 +133,15 @@ impl Interrupts {
         let listen = |kind| signal(kind).map_err(|error| Failure::error(error.to_string()));
         let interrupt = listen(SignalKind::interrupt())?;
         Ok(Self { interrupt, terminate: listen(SignalKind::terminate())? })
+    }
+
+    /// Runs `work`, unless a signal comes first.
+    pub(super) async fn cancel<T>(&mut self, work: impl Future<Output = Result<T>>) -> Result<T> {
+        tokio::select! {
+            biased;
+            () = self.next() => Err(Failure::error("context canceled")),
+            done = work => done,
+        }
     }
 
     pub(super) async fn next(&mut self) {

@@ -17,6 +17,8 @@ use crate::output::Say;
 use crate::print::{Answer, Style};
 use crate::session::{Session, repeated, sent};
 
+const EXPIRED: &str = "session expired";
+
 /// Holds a lock while a command runs, or until the program is interrupted.
 pub async fn run(lock: &Lock, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
     let [name, command @ ..] = lock.arguments.as_slice() else {
@@ -26,26 +28,19 @@ pub async fn run(lock: &Lock, global: &Global, style: &Style, say: &mut impl Say
     let mut interrupts = Interrupts::noticed()?;
     let session = Session::open(global).await?;
     let mut lease_session = LeaseSession::begin(&session, lock.ttl).await?;
-    let done = tokio::select! {
-        biased;
-        () = interrupts.next() => Err(Failure::error("context canceled")),
-        held = acquire(&mut lease_session, name.as_bytes()) => match held {
-            Err(failure) => Err(failure),
-            Ok(held) if command.is_empty() => {
-                let holding = async {
-                    show(lease_session.session().await?, &held, style, say).await?;
-                    keep(held, &mut lease_session, &mut interrupts).await
-                };
-                holding.await
-            }
-            Ok(held) => {
-                let ended = under(&held, command, &mut lease_session).await;
-                let unlocked = unlock(&mut lease_session, held).await;
-                // If both the command and the unlock fail, report the command's exit code.
-                ended.and(unlocked)
-            }
-        }
+    let holding = async {
+        let held = interrupts.cancel(acquire(&mut lease_session, name.as_bytes())).await?;
+        let ended = if command.is_empty() {
+            show(lease_session.session().await?, &held, style, say).await?;
+            lease_session.hold(&mut interrupts, EXPIRED).await?;
+            Ok(())
+        } else {
+            under(&held, command, &mut lease_session).await
+        };
+        // If both the command and the unlock fail, report the command's exit code.
+        ended.and(unlock(&mut lease_session, held).await)
     };
+    let done = holding.await;
     lease_session.end().await;
     done
 }
@@ -56,7 +51,7 @@ async fn acquire(lease_session: &mut LeaseSession, name: &[u8]) -> Result<LockRe
         let request = LockRequest { name: name.to_owned().into(), lease };
         async move { session.client.lock().lock(request).await }
     });
-    winning.await?.ok_or_else(|| Failure::error("session expired"))
+    winning.await?.ok_or_else(|| Failure::error(EXPIRED))
 }
 
 async fn unlock(lease_session: &mut LeaseSession, held: LockResponse) -> Result<()> {
@@ -77,18 +72,6 @@ async fn show(
     }
     say(&style.print(&Answer::Range(found))?);
     Ok(())
-}
-
-async fn keep(
-    held: LockResponse,
-    lease_session: &mut LeaseSession,
-    interrupts: &mut Interrupts,
-) -> Result<()> {
-    tokio::select! {
-        biased;
-        () = interrupts.next() => unlock(lease_session, held).await,
-        () = lease_session.expired() => Err(Failure::error("session expired")),
-    }
 }
 
 /// Runs `command` while renewing the lock's lease. The command's exit code becomes this program's.
