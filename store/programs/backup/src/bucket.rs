@@ -7,12 +7,12 @@ use std::path::Path;
 
 use bytes::Bytes;
 use detcd_backup_policy::is_plain;
+use detcd_ctl::environment::variables;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::aws::AmazonS3;
 use object_store::path::Path as ObjectPath;
 use object_store::{Error, MultipartUpload, ObjectStore as _, ObjectStoreExt as _};
 
-use crate::flags::variables;
 use crate::location::or_absent;
 use crate::s3_settings::S3Flags;
 

@@ -155,8 +155,8 @@ impl Command {
         if arguments.first().is_some_and(|action| action == "save" || action == "undo") {
             let conflict =
                 |failure| Self::command().error(ErrorKind::ArgumentConflict, message(failure));
-            let flags =
-                environment::merged(arguments.split_off(1), variables()).map_err(conflict)?;
+            let flags = environment::merged(arguments.split_off(1), environment::variables())
+                .map_err(conflict)?;
             arguments.extend(flags);
         }
         Self::try_parse_from(plain_switches(arguments.into_iter().flat_map(split_prefix)))
@@ -169,12 +169,6 @@ fn split_prefix(argument: OsString) -> Vec<OsString> {
         Some(value) if !value.starts_with('-') => vec!["--prefix".into(), value.into()],
         _ => vec![argument],
     }
-}
-
-/// The environment variables that are valid UTF-8.
-pub(crate) fn variables() -> impl Iterator<Item = (String, String)> {
-    std::env::vars_os()
-        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
 }
 
 fn hide_unused(flag: Arg) -> Arg {

@@ -10,6 +10,12 @@ use crate::failure::{Failure, Result};
 
 const PREFIX: &str = "ETCDCTL_";
 
+/// The variables of this process that are valid UTF-8. None of etcdctl's variables needs another value.
+pub fn variables() -> impl Iterator<Item = (String, String)> {
+    std::env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+}
+
 /// Converts `ETCDCTL_*` variables to flags and prepends them to the arguments. Fails if a flag and
 /// its variable are both set, even if the variable is empty. Other empty variables are ignored.
 pub fn merged(

@@ -78,7 +78,7 @@ impl Failure {
         Self { text: None, code: 0 }
     }
 
-    pub(crate) fn into_text(self) -> String {
+    pub fn into_text(self) -> String {
         self.text.unwrap_or_default()
     }
 

@@ -5,16 +5,11 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use detcd_ctl::cli::{Cli, Command};
+use detcd_ctl::environment::{self, variables};
 use detcd_ctl::failure::Failure;
-use detcd_ctl::{command, environment, output, progress};
+use detcd_ctl::{command, output, progress};
 
 fn main() -> ExitCode {
-    // Skip environment variables that are not valid UTF-8, because none of etcdctl's variables
-    // needs such a value.
-    let variables = || {
-        std::env::vars_os()
-            .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
-    };
     let mut given = std::env::args_os();
     // Use the name in `argv[0]`, because the tool may be called through a link named `etcdctl`.
     let program = given.next().unwrap_or_default();

@@ -22,11 +22,10 @@ const SEARCH_LIMIT: Duration = Duration::from_secs(30);
 
 /// Reads the `ETCDCTL_` variables. The paths stay valid in another working directory.
 pub(super) fn credentials() -> Result<Global, String> {
-    let variables = std::env::vars_os()
-        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
+    let variables = environment::variables();
     let parsed =
         environment::merged(vec!["version".into()], variables).and_then(Cli::from_arguments);
-    let mut global = parsed.map_err(text)?.global;
+    let mut global = parsed.map_err(Failure::into_text)?.global;
     for path in [&mut global.cacert, &mut global.cert, &mut global.key].into_iter().flatten() {
         let absolute = std::path::absolute(&path).map_err(|error| format!("{path}: {error}"))?;
         *path = absolute.display().to_string();
@@ -52,11 +51,13 @@ impl Client {
         let mut problems = Vec::new();
         for url in config.listen_client_urls.iter().chain(&config.advertise_client_urls) {
             let asking = async {
-                let session = Session::open_without_retry(url, credentials).await.map_err(text)?;
+                let session = Session::open_without_retry(url, credentials)
+                    .await
+                    .map_err(Failure::into_text)?;
                 session
                     .answer(session.client.maintenance().status(StatusRequest {}))
                     .await
-                    .map_err(text)
+                    .map_err(Failure::into_text)
             };
             let problem = match tokio::time::timeout(SEARCH_LIMIT, asking).await {
                 Ok(Ok(status)) if status.header.is_some_and(|it| it.member_id == member) => {
@@ -79,7 +80,9 @@ impl Client {
     }
 
     async fn open(&self) -> Result<Session, String> {
-        Session::open_without_retry(&self.endpoint, &self.credentials).await.map_err(text)
+        Session::open_without_retry(&self.endpoint, &self.credentials)
+            .await
+            .map_err(Failure::into_text)
     }
 
     pub(super) async fn snapshot(
@@ -114,10 +117,6 @@ impl Client {
         let answer = session.client.kv().delete_range(request).await.inspect_err(|_| *kept = None);
         Ok(answer.map_err(failed("write"))?.into_inner().header.unwrap_or_default().revision)
     }
-}
-
-fn text(failure: Failure) -> String {
-    failure.text.unwrap_or_default()
 }
 
 fn failed(call: &'static str) -> impl Fn(tonic::Status) -> String {
