@@ -12,7 +12,6 @@ use launcher::{MemberFlags, Process, Signal};
 use tokio::time::{Instant, sleep};
 
 use super::resources::{LogLines, Usage};
-use super::takeover::Takeover;
 use super::wall_clock::{self, WallClock};
 
 /// Grace period between SIGTERM and SIGKILL.
@@ -68,6 +67,13 @@ impl Display for Incident {
             Self::Lingered(after) => write!(out, "still ran {} s after SIGTERM", after.as_secs()),
         }
     }
+}
+
+/// The process of `detcd takeover live`, while it runs beside the member's etcd.
+#[derive(Debug)]
+struct Takeover {
+    process: Process,
+    program: String,
 }
 
 #[derive(Debug)]
@@ -146,7 +152,11 @@ impl Member {
 
     pub(super) fn start_takeover(&mut self, detcd: &Path) -> io::Result<()> {
         let etcd = self.process().ok_or_else(|| io::Error::other("etcd does not run"))?;
-        self.takeover = Some(Takeover::start(detcd, etcd, self.clock.as_ref(), &self.log)?);
+        let program = detcd.display().to_string();
+        let words =
+            [program.as_str(), "takeover", "live", "--pid", &etcd.to_string()].map(str::to_owned);
+        let process = spawn(self.clock.iter().flat_map(WallClock::prefix).chain(words), &self.log)?;
+        self.takeover = Some(Takeover { process, program });
         Ok(())
     }
 
@@ -157,7 +167,7 @@ impl Member {
 
     pub(crate) fn kill_takeover(&mut self) {
         if let Some(takeover) = self.takeover.take() {
-            takeover.kill();
+            self.discard(takeover.process);
         }
     }
 
@@ -241,7 +251,7 @@ impl Member {
             && !is_wanted
         {
             match self.takeover.take_if(|_| status.signal() == Some(Signal::KILL.as_raw())) {
-                Some(Takeover { process, program, .. }) => {
+                Some(Takeover { process, program }) => {
                     self.command[0] = program;
                     (self.child, self.state) = (Some(process), MemberState::Running);
                 }
@@ -262,11 +272,19 @@ impl Member {
     }
 
     fn forget_process(&mut self) {
-        let id = self.child.take().map(|child| child.id());
-        if let (Some(id), Some(_)) = (id, &self.clock) {
-            wall_clock::clean_up_after(id);
+        if let Some(child) = self.child.take() {
+            self.discard(child);
         }
         self.state = MemberState::Down;
+    }
+
+    /// Kills a process of this member, and removes what its clock leaves behind.
+    fn discard(&self, process: Process) {
+        let id = process.id();
+        drop(process);
+        if self.clock.is_some() {
+            wall_clock::clean_up_after(id);
+        }
     }
 
     fn signal(&mut self, signal: Signal) {

@@ -11,7 +11,6 @@ mod member;
 mod network;
 mod resources;
 mod server;
-mod takeover;
 mod wall_clock;
 
 use std::io;
