@@ -48,7 +48,7 @@ pub enum Credentials {
 impl fmt::Debug for Credentials {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::User(name) => write!(out, "user:{name}"),
+            Self::User(name) => write!(out, "user:{}", name.escape_debug()),
             Self::Token(token) => write!(out, "token:{token}"),
         }
     }

@@ -4,7 +4,7 @@ use jepsen_like::calls::{edit_messages, methods};
 use jepsen_like::dice::Dice;
 use jepsen_like::model::Command;
 use prost::Message;
-use prost_reflect::{DynamicMessage, ReflectMessage, Value};
+use prost_reflect::{DynamicMessage, FieldDescriptor, ReflectMessage, Value};
 
 use crate::auth::{ROOT, ROOT_PASSWORDS};
 use crate::symbol::Symbol;
@@ -24,10 +24,13 @@ fn edit(command: Command, mut change: impl FnMut(&mut DynamicMessage)) -> Comman
 }
 
 pub(super) fn prepare(command: Command, dice: &mut Dice) -> Command {
-    let is_extreme = dice.percent(15);
+    // Only a request with several flaws shows the order of a server's checks.
+    let percent = *dice.pick(&[0, 0, 0, 5, 15, 40]);
     edit(command, |message| {
-        if is_extreme && dice.percent(30) {
-            make_a_field_extreme(message, dice);
+        for field in message.descriptor().fields() {
+            if dice.percent(percent) {
+                make_extreme(message, &field, dice);
+            }
         }
         let is_root = message.get_field_by_name("name").is_some_and(|it| it.as_str() == Some(ROOT));
         match message.descriptor().name() {
@@ -55,16 +58,15 @@ pub(super) fn prepare(command: Command, dice: &mut Dice) -> Command {
 }
 
 /// The comparison needs no model, so it also sends values that the generator avoids.
-fn make_a_field_extreme(message: &mut DynamicMessage, dice: &mut Dice) {
-    let fields = Vec::from_iter(message.descriptor().fields());
-    let Some(field) = fields.get(dice.index(fields.len())) else { return };
+fn make_extreme(message: &mut DynamicMessage, field: &FieldDescriptor, dice: &mut Dice) {
     match message.get_field_mut(field) {
-        Value::List(items) => {
+        Value::List(items) if dice.percent(10) => {
             *items = items.iter().cycle().take(*dice.pick(&LENGTHS)).cloned().collect();
         }
-        Value::Bytes(bytes) => *bytes = vec![b'l'; *dice.pick(&[0, 5_000])].into(),
+        Value::Bytes(bytes) => *bytes = vec![b'l'; *dice.pick(&[0, 1, 5_000])].into(),
         Value::EnumNumber(number) => *number = *dice.pick(&[-1, 5, i32::MAX, i32::MIN]),
-        Value::I64(number) => *number = *dice.pick(&[-1, i64::MAX, i64::MIN]),
+        Value::I64(number) => *number = *dice.pick(&[-1, 1, i64::MAX, i64::MIN]),
+        Value::Bool(flag) => *flag = true,
         _ => message.clear_field(field),
     }
 }
@@ -87,7 +89,7 @@ pub(super) fn puts_after_open_deletion(command: &Command) -> bool {
 pub(super) fn relative_to(current: i64, command: Command) -> Command {
     edit(command, |message| {
         for (field, value) in message.fields_mut() {
-            if let Value::I64(revision @ 1..REVISION_MAX) = value
+            if let Value::I64(revision @ 2..REVISION_MAX) = value
                 && field.name().ends_with("revision")
             {
                 *revision = Symbol::Current(*revision - current).number();

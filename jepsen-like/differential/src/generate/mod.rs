@@ -79,7 +79,8 @@ impl Program {
         self.push(Command::of_cluster("UserGrantRole", &role));
         GRANTS.iter().for_each(|method| self.extend(6, &[&[method]]));
         self.push(Command::of_cluster("AuthEnable", &AuthEnableRequest {}));
-        let accounts = typed::account_methods();
+        // A program should seldom go on without authentication.
+        let accounts = [typed::account_methods(), vec!["AuthEnable"; 3]].concat();
         let groups = [KV, KV, KV, KV, LEASES, GRANTS, &accounts, &accounts];
         self.extend(PROGRAM_LENGTH / 2, &groups);
         match self.generator.dice.below(8) {
