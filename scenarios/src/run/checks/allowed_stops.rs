@@ -25,6 +25,17 @@ struct AllowedStop {
     until: Option<Duration>,
 }
 
+impl AllowedStop {
+    /// A pause extends a permission, because the member cannot stop meanwhile.
+    fn has_expired(&self, at: Duration, faults: &[FaultRecord]) -> bool {
+        let own = faults.iter().filter(|it| it.member == Some(self.member));
+        let paused = own
+            .filter(|it| it.outage == Some(Outage::Paused))
+            .map(|it| it.to.unwrap_or(at).min(at).saturating_sub(it.from.max(self.from)));
+        self.until.is_some_and(|until| until + paused.sum() < at)
+    }
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct AllowedStops(Vec<AllowedStop>);
 
@@ -52,26 +63,21 @@ impl AllowedStops {
     }
 
     /// Whether the member may still stop at `at` or later.
-    pub(crate) fn applies_after(&self, member: usize, at: Duration) -> bool {
-        self.0
-            .iter()
-            .any(|excuse| excuse.member == member && excuse.until.is_none_or(|until| until >= at))
+    pub(crate) fn applies_after(
+        &self,
+        member: usize,
+        at: Duration,
+        faults: &[FaultRecord],
+    ) -> bool {
+        self.0.iter().any(|excuse| excuse.member == member && !excuse.has_expired(at, faults))
     }
 
     /// Returns whether the member was allowed to stop at `at`. A single-use permission is consumed only if no
     /// time-limited permission applies, because a member with a full disk and a failing read may stop twice.
-    /// A pause extends a permission, because the member cannot stop meanwhile.
     pub(crate) fn take(&mut self, member: usize, at: Duration, faults: &[FaultRecord]) -> bool {
-        let paused_since = |from: Duration| {
-            let own = faults.iter().filter(|it| it.member == Some(member));
-            own.filter(|it| it.outage == Some(Outage::Paused))
-                .map(|it| it.to.unwrap_or(at).min(at).saturating_sub(it.from.max(from)))
-                .sum::<Duration>()
-        };
         let begun = |excuse: &AllowedStop| excuse.member == member && excuse.from <= at;
-        let lasts = |excuse: &AllowedStop| {
-            excuse.until.is_some_and(|until| at <= until + paused_since(excuse.from))
-        };
+        let lasts =
+            |excuse: &AllowedStop| excuse.until.is_some() && !excuse.has_expired(at, faults);
         if self.0.iter().any(|excuse| begun(excuse) && lasts(excuse)) {
             return true;
         }
@@ -130,6 +136,7 @@ mod tests {
         let mut excuses = AllowedStops::default();
         excuses.add(1, at(5), Some(at(10)));
         assert!(excuses.take(1, at(17), &pauses));
+        assert!(excuses.applies_after(1, at(17), &pauses));
         assert!(!excuses.take(1, at(18), &pauses));
         assert!(!excuses.take(1, at(50), &pauses));
     }

@@ -48,7 +48,7 @@ impl Steps {
         }
         members.log.begin_outage(member, Outage::ShutDown);
         let is_disk_faulty = crashes() > crashes_before
-            || members.allowed_stops.lock().applies_after(member, begin)
+            || members.allowed_stops.lock().applies_after(member, begin, &members.log.from(0))
             || members.disks.is_damaged(member);
         if !is_disk_faulty {
             self.check_database(member).await;
