@@ -1,6 +1,7 @@
 //! Placeholders for revisions and lease ids, encoded as special numbers. They are replaced with real values when a
 //! request is sent. So generated requests keep their meaning, whatever revision the server has reached before.
 
+/// Generated programs use only `Current`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Symbol {
     /// The current revision plus an offset.

@@ -69,13 +69,14 @@ fn is_known_difference(command: &Command, store: &Store) -> bool {
 /// Whether etcd's rules for users and permissions differ from the model's for this request:
 ///
 /// - It ignores `hashedPassword`, and stores an unknown permission type.
-/// - With two permissions for one key, it lists a repeated grant twice.
+/// - If a role has two permissions for one key, it lists a repeated grant twice.
 /// - Its check of the permission for an empty range depends on the shape of an internal tree.
 pub fn has_other_rules_for_accounts(command: &Command, store: &Store) -> bool {
     let accounts = &store.tables.accounts;
     if command.method == "RoleGrantPermission" {
-        let new = command.request::<AuthRoleGrantPermissionRequest>().perm.unwrap_or_default();
-        let mut known = accounts.grants().into_iter().filter_map(|it| it.permission);
+        let AuthRoleGrantPermissionRequest { name, perm } = command.request();
+        let of_role = accounts.grants().into_iter().filter(|it| it.role.as_ref() == Some(&name));
+        let (new, mut known) = (perm.unwrap_or_default(), of_role.filter_map(|it| it.permission));
         if permission::Type::try_from(new.perm_type).is_err()
             || known
                 .any(|(key, end, _)| key.as_bytes() == new.key && end.as_bytes() != new.range_end)

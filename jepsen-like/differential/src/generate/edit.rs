@@ -11,7 +11,7 @@ use crate::symbol::Symbol;
 
 /// The id of the only member. etcd and detcd derive the same id, because they advertise the same peer URL.
 const MEMBER: u64 = 0x8e9e_05c5_2164_694d;
-/// No program reaches this revision.
+/// The model of one program stays below this revision.
 const REVISION_MAX: i64 = 1_000;
 /// Just below, at and above etcd's default limit for the operations of a transaction.
 const LENGTHS: [usize; 3] = [127, 128, 129];
@@ -28,7 +28,9 @@ pub(super) fn prepare(command: Command, dice: &mut Dice) -> Command {
     let percent = *dice.pick(&[0, 0, 0, 5, 15, 40]);
     edit(command, |message| {
         for field in message.descriptor().fields() {
-            if dice.percent(percent) {
+            // Setting another member of a oneof would discard the drawn operation.
+            let is_drawn = field.containing_oneof().is_none() || message.has_field(&field);
+            if is_drawn && dice.percent(percent) {
                 make_extreme(message, &field, dice);
             }
         }
@@ -44,6 +46,14 @@ pub(super) fn prepare(command: Command, dice: &mut Dice) -> Command {
                     message.set_field_by_name(name, Value::EnumNumber(*dice.pick(&[0, 1, 2])));
                 }
                 message.set_field_by_name("memberID", Value::U64(*dice.pick(&[0, 1, MEMBER])));
+            }
+            // Progress notifications have this id.
+            "WatchCreateRequest"
+                if message
+                    .get_field_by_name("watch_id")
+                    .is_some_and(|it| *it == Value::I64(-1)) =>
+            {
+                message.clear_field_by_name("watch_id");
             }
             // `auth::tidy` must be able to log in.
             "AuthUserAddRequest" | "AuthUserChangePasswordRequest" if is_root => {
@@ -67,11 +77,13 @@ fn make_extreme(message: &mut DynamicMessage, field: &FieldDescriptor, dice: &mu
         Value::EnumNumber(number) => *number = *dice.pick(&[-1, 5, i32::MAX, i32::MIN]),
         Value::I64(number) => *number = *dice.pick(&[-1, 1, i64::MAX, i64::MIN]),
         Value::Bool(flag) => *flag = true,
-        _ => message.clear_field(field),
+        _ if dice.percent(10) => message.clear_field(field),
+        _ => {}
     }
 }
 
-/// etcd accepts such a transaction even if the range has the key. It may crash at once, or after a compaction.
+/// Whether a transaction has a put after a deletion with an open end. etcd accepts it even if the deleted range has the
+/// key, and may then crash at once or after a compaction.
 pub(super) fn puts_after_open_deletion(command: &Command) -> bool {
     let (mut has_deleted, mut puts) = (false, false);
     edit(command.clone(), |message| {

@@ -96,13 +96,7 @@ impl Program {
         for _ in 0..count {
             let methods = *self.generator.dice.pick(groups);
             let command = self.draw(methods);
-            self.push(command.clone());
-            if command.method == "LeaseGrant"
-                && let LeaseGrantRequest { id, ttl: ..TTL_MIN } = command.request()
-            {
-                let revocation = Command::of_cluster("LeaseRevoke", &LeaseRevokeRequest { id });
-                self.push(Command { by: command.by, ..revocation });
-            }
+            self.push(command);
         }
     }
 
@@ -120,14 +114,17 @@ impl Program {
 
     fn push(&mut self, command: Command) {
         let credentials = self.credentials(&command.by);
-        let request = match command.method {
-            "Watch" => Request::Watch(self.watch_steps(&command.by)),
-            _ => typed::request(&self.apply(command)),
-        };
-        self.requests.push(match credentials {
-            Some(credentials) => Request::As(credentials, Box::new(request)),
-            None => request,
-        });
+        let revocation = revocation_of_short_lease(&command);
+        for command in [command].into_iter().chain(revocation) {
+            let request = match command.method {
+                "Watch" => Request::Watch(self.watch_steps(&command.by)),
+                _ => typed::request(&self.apply(command)),
+            };
+            self.requests.push(match credentials.clone() {
+                Some(credentials) => Request::As(credentials, Box::new(request)),
+                None => request,
+            });
+        }
     }
 
     /// Lets the model execute the command. Returns it with placeholders for the revisions.
@@ -171,6 +168,13 @@ impl Program {
         });
         steps.collect()
     }
+}
+
+fn revocation_of_short_lease(command: &Command) -> Option<Command> {
+    let LeaseGrantRequest { id, ttl } =
+        (command.method == "LeaseGrant").then(|| command.request())?;
+    let revocation = Command::of_cluster("LeaseRevoke", &LeaseRevokeRequest { id });
+    (ttl < TTL_MIN).then(|| Command { by: command.by.clone(), ..revocation })
 }
 
 #[cfg(test)]
