@@ -1,7 +1,7 @@
 //! Recovers the images that power losses would have left on the members' disks.
 //!
 //! Each must hold the model's state at its applied index, its member's term, and the committed entries that the
-//! member has synced. The start must also repair all that the power loss has torn, so a scrub must find no damage.
+//! member has synced. A scrub of its database must then succeed, so the start must repair what was torn.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -70,7 +70,7 @@ impl<R: Runtime> Storage<R> {
         self.defragment().await
     }
 
-    /// Verifies all segments and the root without pauses.
+    /// Verifies all segments and the root without pauses. Fails for damage that it cannot repair.
     pub async fn scrub(&self) -> Result<(), Error> {
         let mut scrub = self.scrub_step(None).await?;
         while scrub.is_some() {

@@ -34,7 +34,7 @@ pub(super) fn exclusive(one: &str, other: &str, are_both_set: bool) -> Result<()
     if are_both_set { Err(Failure::arguments(text)) } else { Ok(()) }
 }
 
-/// The keys of `get` or `del`. Like etcdctl, ignores the arguments after the end of the range.
+/// The keys of `get` or `del`. Like etcdctl, `get` ignores the arguments after the end of the range.
 pub(super) fn key_range(
     command: &str,
     arguments: &[OsString],
