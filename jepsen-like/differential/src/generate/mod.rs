@@ -20,7 +20,8 @@ pub const PROGRAM_LENGTH: usize = 40;
 const WRITES_BEFORE_WATCH: usize = 10;
 /// A lease with a shorter TTL is revoked at once, because the servers would expire it at different moments.
 const TTL_MIN: i64 = 100;
-const BAD_TOKENS: [&str; 7] = ["", "x", "abc.1", ".", "a.b.c", "1.1", "abc.99"];
+/// The number in a token is a log index. It must be low, because etcd waits until it has applied that entry.
+const BAD_TOKENS: [&str; 6] = ["", "x", "abc.1", ".", "a.b.c", "1.1"];
 
 const WRITES: &[&str] = &["Put", "Put", "Txn", "Txn", "DeleteRange"];
 const KV: &[&str] =
