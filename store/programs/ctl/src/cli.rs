@@ -26,7 +26,7 @@ use crate::output;
 
 pub(crate) use self::arguments::{command_first, lenient};
 
-pub use self::arguments::plain_switches;
+pub use self::arguments::{parse_boolean, plain_switches};
 pub use self::auth::{Auth, Names, Passwd, Permission, Role, User, UserAdd, UserGet};
 pub use self::bulk::{Diff, Export, Import};
 pub use self::cluster::{

@@ -42,7 +42,7 @@ impl Switches {
 }
 
 /// Parses a boolean with the spellings that Go's flags accept.
-fn boolean(text: &str) -> Option<bool> {
+pub fn parse_boolean(text: &str) -> Option<bool> {
     match text {
         "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
         "0" | "f" | "F" | "false" | "FALSE" | "False" => Some(false),
@@ -62,7 +62,7 @@ pub fn plain_switches(arguments: impl IntoIterator<Item = impl Into<OsString>>) 
     for argument in arguments {
         options_end |= argument == "--";
         let flag = argument.to_str().and_then(|text| text.strip_prefix("--")?.split_once('='));
-        let switch = flag.and_then(|(name, value)| Some((name, boolean(value)?)));
+        let switch = flag.and_then(|(name, value)| Some((name, parse_boolean(value)?)));
         let switch = switch.filter(|(name, _)| !(has_prefix_value && *name == "prefix"));
         match switch.filter(|_| !options_end) {
             Some((name, value)) if SWITCHES.with_value.contains(name) => {
@@ -85,9 +85,8 @@ pub fn plain_switches(arguments: impl IntoIterator<Item = impl Into<OsString>>) 
 /// that begin with a dash.
 pub(crate) fn lenient(command: Command) -> Command {
     let command = command.mut_args(|argument| {
-        let is_list = matches!(argument.get_action(), ArgAction::Append);
         let is_plain = matches!(argument.get_action(), ArgAction::Set | ArgAction::SetTrue);
-        if argument.is_positional() || is_list || !is_plain {
+        if argument.is_positional() || !is_plain {
             return argument;
         }
         let (id, has_value) = (argument.get_id().clone(), argument.get_action().takes_values());

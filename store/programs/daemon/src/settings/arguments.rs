@@ -98,8 +98,7 @@ fn checked(flag: &Flag, name: &str, value: String) -> Result<String, String> {
     if name == "v2-deprecation" {
         value::v2_stage(&value)?;
     }
-    let is_boolean = flag.is_switch() && !matches!(flag.effect(), Effect::Ignored { .. });
-    Ok(if is_boolean { bool::parse(&value)?.to_string() } else { value })
+    flag.normalized(&value)
 }
 
 /// Returns the first URL error in a `--*-urls` flag. Checked during parsing, as in etcd, so that the exit code is

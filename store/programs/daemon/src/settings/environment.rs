@@ -2,9 +2,8 @@
 
 use std::ffi::OsString;
 
-use super::flag::Effect;
 use super::table::{self, FLAGS};
-use super::{Source, Values, value};
+use super::{Source, Values};
 
 const PREFIX: &str = "ETCD_";
 
@@ -38,15 +37,11 @@ pub(super) fn read(
                 "{} and the variable {variable} are both set; remove one of them",
                 given.origin
             ));
-        } else if flag.is_switch() && !matches!(flag.effect(), Effect::Ignored { .. }) {
-            match value::switch(text) {
-                Some(value) => source.give(flag, &value.to_string(), variable.into_owned()),
-                None => {
-                    source.problems.push(format!("{variable}: {text:?} is neither true nor false"))
-                }
-            }
         } else {
-            source.give(flag, text, variable.into_owned());
+            match flag.normalized(text) {
+                Ok(value) => source.give(flag, &value, variable.into_owned()),
+                Err(problem) => source.problems.push(format!("{variable}: {problem}")),
+            }
         }
     }
     source

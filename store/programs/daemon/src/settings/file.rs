@@ -4,10 +4,11 @@
 
 use std::rc::Rc;
 
+use detcd_ctl::cli::parse_boolean;
 use detcd_node::config::parse_integer;
 
 use super::yaml::{self, Content, Field, Node};
-use super::{Source, table, value};
+use super::{Source, table};
 
 /// Maps nested YAML keys to flags, as `(section, key, flag)`. A key of `*` matches any key, which
 /// then replaces the `*` in the flag.
@@ -160,7 +161,7 @@ fn switch(text: &str) -> Option<bool> {
     match text.to_lowercase().as_str() {
         "yes" | "y" | "on" => Some(true),
         "no" | "n" | "off" => Some(false),
-        _ => value::switch(text),
+        _ => parse_boolean(text),
     }
 }
 

@@ -81,6 +81,12 @@ impl Flag {
         matches!(self.default().as_str(), "true" | "false")
     }
 
+    /// Returns the value, with a boolean as `true` or `false`. An ignored flag accepts any text.
+    pub(super) fn normalized(&self, text: &str) -> Result<String, String> {
+        let is_boolean = self.is_switch() && !matches!(self.effect(), Effect::Ignored { .. });
+        Ok(if is_boolean { bool::parse(text)?.to_string() } else { text.to_owned() })
+    }
+
     /// The name of the environment variable that sets this flag.
     pub(super) fn variable(&self) -> String {
         format!("ETCD_{}", self.name().to_uppercase().replace('-', "_"))

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use detcd_ctl::cli::parse_boolean;
 use detcd_node::config::{ClientLimit, ClusterState, TlsVersion, parse_duration, parse_integer};
 
 /// A type that can be the value of a flag.
@@ -78,7 +79,7 @@ impl Value for Duration {
 
 impl Value for bool {
     fn parse(text: &str) -> Result<Self, String> {
-        switch(text).ok_or_else(|| format!("{text:?} is neither true nor false"))
+        parse_boolean(text).ok_or_else(|| format!("{text:?} is neither true nor false"))
     }
 
     fn to_text(&self) -> String {
@@ -119,15 +120,6 @@ impl Value for ClusterState {
             Self::Existing => "existing",
         }
         .to_owned()
-    }
-}
-
-/// Parses a boolean with the spellings that Go accepts.
-pub(super) fn switch(text: &str) -> Option<bool> {
-    match text {
-        "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
-        "0" | "f" | "F" | "false" | "FALSE" | "False" => Some(false),
-        _ => None,
     }
 }
 
