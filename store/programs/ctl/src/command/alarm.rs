@@ -7,7 +7,7 @@ use crate::cli::{Alarm, Global};
 use crate::failure::Result;
 use crate::output::Say;
 use crate::print::json::{Json, header, object};
-use crate::print::{Ids, Report, Style, header_fields};
+use crate::print::{Ids, Report, Style};
 use crate::session::{Session, repeated};
 
 pub async fn run(alarm: &Alarm, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
@@ -38,18 +38,16 @@ pub fn report(answer: &AlarmResponse) -> Report {
     let lines =
         alarms().map(|it| format!("memberID:{} alarm:{} ", it.member_id, it.alarm().as_str_name()));
     let fields = |ids: Ids| {
-        let mut fields = header_fields(&answer.header, ids);
-        fields.extend(alarms().flat_map(|it| {
+        alarms().flat_map(move |it| {
             [
                 format!("\"MemberID\" : {}", ids.member(it.member_id)),
                 format!("\"AlarmType\" : {}", it.alarm().as_str_name()),
                 String::new(),
             ]
-        }));
-        fields
+        })
     };
     let list = alarms().map(|it| object().with("memberID", it.member_id).with("alarm", it.alarm));
     let json =
         object().optional("header", header(&answer.header)).optional("alarms", Json::list(list));
-    Report::of_lines(lines).fields(fields).json(json).protobuf(answer)
+    Report::of_lines(lines).fields_after(&answer.header, fields).json(json).protobuf(answer)
 }

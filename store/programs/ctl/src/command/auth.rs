@@ -19,6 +19,17 @@ pub(super) fn done(line: String, answer: &Option<ResponseHeader>) -> Report {
     Report::of_lines([line]).fields(|ids| header_fields(answer, ids)).json(json)
 }
 
+/// Sends a change of users or roles in a new session, and returns the [`done`] report with `line`.
+macro_rules! changed {
+    ($global:expr, $line:expr, $method:ident($request:expr)) => {{
+        let (line, request) = ($line, $request);
+        let session = $crate::session::Session::open($global).await?;
+        let answer = $crate::session::sent!(session, auth.$method(request)).await?;
+        $crate::command::auth::done(line, &answer.header).protobuf(&answer)
+    }};
+}
+pub(super) use changed;
+
 pub async fn auth(auth: &Auth, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
     let session = Session::open(global).await?;
     let report = match auth {

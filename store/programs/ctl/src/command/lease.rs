@@ -3,7 +3,7 @@
 use detcd_api::etcdserverpb::{
     LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveResponse, LeaseLeasesRequest,
     LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseTimeToLiveRequest,
-    LeaseTimeToLiveResponse, ResponseHeader,
+    LeaseTimeToLiveResponse,
 };
 
 use super::auth::done;
@@ -13,7 +13,7 @@ use crate::cli::{Global, KeepAlive, Lease};
 use crate::failure::{Failure, Result};
 use crate::output::Say;
 use crate::print::json::{Json, embedded_header, object};
-use crate::print::{Ids, Report, Style, encode_base64, header_fields, quoted};
+use crate::print::{Ids, Report, Style, encode_base64, quoted};
 use crate::session::{Session, repeated, sent};
 
 pub async fn run(lease: &Lease, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
@@ -59,15 +59,13 @@ pub fn granted(answer: &LeaseGrantResponse) -> Report {
     let lines = [format!("lease {} granted with TTL({ttl}s)", Ids::hex_lease(id))];
     let json = embedded_header(&answer.header).with("ID", id).with("TTL", ttl);
     Report::of_lines(lines)
-        .fields(|ids| id_fields(&answer.header, id, ttl, ids))
+        .fields_after(&answer.header, |ids| id_fields(id, ttl, ids))
         .json(json.with("Error", &answer.error))
         .protobuf(answer)
 }
 
-fn id_fields(header: &Option<ResponseHeader>, id: i64, ttl: i64, ids: Ids) -> Vec<String> {
-    let mut fields = header_fields(header, ids);
-    fields.extend([format!("\"ID\" : {}", ids.lease(id)), format!("\"TTL\" : {ttl}")]);
-    fields
+fn id_fields(id: i64, ttl: i64, ids: Ids) -> [String; 2] {
+    [format!("\"ID\" : {}", ids.lease(id)), format!("\"TTL\" : {ttl}")]
 }
 
 pub fn revoked(id: i64, answer: &LeaseRevokeResponse) -> Report {
@@ -88,10 +86,9 @@ pub fn left(answer: &LeaseTimeToLiveResponse, with_keys: bool) -> Report {
         format!("lease {hex} granted with TTL({granted_ttl}s), remaining({ttl}s){keys}")
     };
     let fields = |ids: Ids| {
-        let mut fields = id_fields(&answer.header, *id, *ttl, ids);
-        fields.push(format!("\"GrantedTTL\" : {granted_ttl}"));
-        fields.extend(keys.iter().map(|key| format!("\"Key\" : {}", quoted(key))));
-        fields
+        let granted = format!("\"GrantedTTL\" : {granted_ttl}");
+        let keys = keys.iter().map(|key| format!("\"Key\" : {}", quoted(key)));
+        id_fields(*id, *ttl, ids).into_iter().chain([granted]).chain(keys)
     };
     let keys: Vec<_> = keys.iter().map(|key| encode_base64(key)).collect();
     let json = embedded_header(&answer.header)
@@ -99,27 +96,23 @@ pub fn left(answer: &LeaseTimeToLiveResponse, with_keys: bool) -> Report {
         .with("ttl", ttl)
         .with("granted-ttl", granted_ttl)
         .with("keys", (!keys.is_empty()).then_some(keys));
-    Report::of_lines([line]).fields(fields).json(json).protobuf(answer)
+    Report::of_lines([line]).fields_after(&answer.header, fields).json(json).protobuf(answer)
 }
 
 pub fn listed(answer: &LeaseLeasesResponse) -> Report {
     let ids: Vec<i64> = answer.leases.iter().map(|lease| lease.id).collect();
     let head = format!("found {} leases", ids.len());
     let lines = std::iter::once(head).chain(ids.iter().map(|id| Ids::hex_lease(*id)));
-    let fields = |style: Ids| {
-        let mut fields = header_fields(&answer.header, style);
-        fields.extend(ids.iter().map(|id| format!("\"ID\" : {}", style.lease(*id))));
-        fields
-    };
+    let fields = |style: Ids| ids.iter().map(move |id| format!("\"ID\" : {}", style.lease(*id)));
     let leases = Json::list(ids.iter().map(|id| object().with("id", id)));
     let json = embedded_header(&answer.header).with("leases", leases);
-    Report::of_lines(lines).fields(fields).json(json).protobuf(answer)
+    Report::of_lines(lines).fields_after(&answer.header, fields).json(json).protobuf(answer)
 }
 
 pub fn kept(answer: &LeaseKeepAliveResponse) -> Report {
     let (id, ttl) = (answer.id, answer.ttl);
     Report::of_lines([format!("lease {} keepalived with TTL({ttl})", Ids::hex_lease(id))])
-        .fields(|ids| id_fields(&answer.header, id, ttl, ids))
+        .fields_after(&answer.header, |ids| id_fields(id, ttl, ids))
         .json(embedded_header(&answer.header).with("ID", id).with("TTL", ttl))
         .protobuf(answer)
 }

@@ -10,7 +10,7 @@ use crate::cli::{Global, Member, MemberAdd, MemberUpdate};
 use crate::failure::{Failure, Result};
 use crate::output::Say;
 use crate::print::json::{self, Json, header_with_ids, object};
-use crate::print::{Answer, Ids, Report, Style, header_fields, member_fields};
+use crate::print::{Answer, Report, Style, member_fields};
 use crate::session::{Session, repeated, sent};
 
 pub async fn run(
@@ -135,7 +135,7 @@ pub fn added(name: &str, answer: &MemberAddResponse) -> Report {
             .with("members", json::members(&answer.members, hex))
     };
     Report::of_lines(lines)
-        .fields(|ids| fields(&answer.header, std::slice::from_ref(&member), ids))
+        .fields_after(&answer.header, |ids| member_fields(&member, ids))
         .json(json(false))
         .hex_json(json(true))
         .protobuf(answer)
@@ -154,13 +154,7 @@ pub fn changed(
             .with("members", json::members(members, hex))
     };
     Report::of_lines([format!("Member {id:16x} {what} cluster {cluster:16x}")])
-        .fields(|ids| fields(answer, members, ids))
+        .fields_after(answer, |ids| members.iter().flat_map(move |it| member_fields(it, ids)))
         .json(json(false))
         .hex_json(json(true))
-}
-
-fn fields(header: &Option<ResponseHeader>, members: &[rpc::Member], ids: Ids) -> Vec<String> {
-    let mut lines = header_fields(header, ids);
-    lines.extend(members.iter().flat_map(|member| member_fields(member, ids)));
-    lines
 }

@@ -9,24 +9,43 @@ use detcd_api::etcdserverpb::{
     AuthRoleGrantPermissionRequest, AuthRoleListRequest, AuthRoleRevokePermissionRequest,
 };
 
-use super::auth::done;
+use super::auth::changed;
 use super::ids;
 use crate::cli::{Global, Permission, Role};
 use crate::failure::{Failure, Result};
 use crate::key_range::KeyRange;
 use crate::output::Say;
 use crate::print::json::{Json, header, object};
-use crate::print::{Ids, Report, Style, encode_base64, header_fields, quoted};
-use crate::session::{Session, repeated, sent};
+use crate::print::{Report, Style, encode_base64, quoted};
+use crate::session::{Session, repeated};
 
 pub async fn run(role: &Role, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
     let report = match role {
-        Role::Add(names) => role_add(&names.arguments, global).await?,
-        Role::Delete(names) => role_delete(&names.arguments, global).await?,
+        Role::Add(names) => {
+            let name = role_name("add", &names.arguments)?;
+            changed!(global, format!("Role {name} created"), role_add(AuthRoleAddRequest { name }))
+        }
+        Role::Delete(names) => {
+            let role = role_name("delete", &names.arguments)?;
+            let line = format!("Role {role} deleted");
+            changed!(global, line, role_delete(AuthRoleDeleteRequest { role }))
+        }
         Role::Get(names) => role_get(&names.arguments, global).await?,
         Role::List => role_list(global).await?,
-        Role::GrantPermission(permission) => role_grant(permission, global).await?,
-        Role::RevokePermission(permission) => role_revoke(permission, global).await?,
+        Role::GrantPermission(permission) => {
+            let (name, perm) = grant_request(permission)?;
+            let line = format!("Role {name} updated");
+            let request = AuthRoleGrantPermissionRequest { name, perm: Some(perm) };
+            changed!(global, line, role_grant_permission(request))
+        }
+        Role::RevokePermission(permission) => {
+            let (role, KeyRange { key, end }) = revoke_request(permission)?;
+            // The message has the key as it was typed.
+            let line = revoked(&role, &KeyRange::between(permission.arguments[1].as_bytes(), &end));
+            let (key, range_end) = (key.into(), end.into());
+            let request = AuthRoleRevokePermissionRequest { role, key, range_end };
+            changed!(global, line, role_revoke_permission(request))
+        }
     };
     say(&report.print(style)?);
     Ok(())
@@ -35,24 +54,6 @@ pub async fn run(role: &Role, global: &Global, style: &Style, say: &mut impl Say
 fn role_name(command: &str, arguments: &[String]) -> Result<String> {
     let refusal = format!("role {command} command requires role name as its argument");
     ids::one(arguments, &refusal).map(str::to_owned)
-}
-
-async fn role_add(arguments: &[String], global: &Global) -> Result<Report> {
-    let name = role_name("add", arguments)?;
-    let line = format!("Role {name} created");
-    let session = Session::open(global).await?;
-    let request = AuthRoleAddRequest { name };
-    let answer = sent!(session, auth.role_add(request)).await?;
-    Ok(done(line, &answer.header).protobuf(&answer))
-}
-
-async fn role_delete(arguments: &[String], global: &Global) -> Result<Report> {
-    let role = role_name("delete", arguments)?;
-    let line = format!("Role {role} deleted");
-    let session = Session::open(global).await?;
-    let request = AuthRoleDeleteRequest { role };
-    let answer = sent!(session, auth.role_delete(request)).await?;
-    Ok(done(line, &answer.header).protobuf(&answer))
 }
 
 async fn role_get(arguments: &[String], global: &Global) -> Result<Report> {
@@ -69,33 +70,8 @@ async fn role_list(global: &Global) -> Result<Report> {
     let answer = repeated!(session, auth.role_list(request)).await?;
     let json = object().with("header", header(&answer.header)).with("roles", &answer.roles);
     let names: String = answer.roles.iter().map(|name| format!(" \"{name}\"")).collect();
-    let fields = |ids: Ids| {
-        let mut fields = header_fields(&answer.header, ids);
-        fields.push(format!("\"Roles\" :{names}"));
-        fields
-    };
-    Ok(Report::of_lines(answer.roles.clone()).fields(fields).json(json).protobuf(&answer))
-}
-
-async fn role_grant(permission: &Permission, global: &Global) -> Result<Report> {
-    let (name, perm) = grant_request(permission)?;
-    let line = format!("Role {name} updated");
-    let session = Session::open(global).await?;
-    let request = AuthRoleGrantPermissionRequest { name, perm: Some(perm) };
-    let answer = sent!(session, auth.role_grant_permission(request)).await?;
-    Ok(done(line, &answer.header).protobuf(&answer))
-}
-
-async fn role_revoke(permission: &Permission, global: &Global) -> Result<Report> {
-    let (role, range) = revoke_request(permission)?;
-    // The message has the key as it was typed.
-    let key = permission.arguments[1].as_bytes();
-    let line = revoked(&role, &KeyRange::between(key, &range.end));
-    let session = Session::open(global).await?;
-    let (key, range_end) = (range.key.into(), range.end.into());
-    let request = AuthRoleRevokePermissionRequest { role, key, range_end };
-    let answer = sent!(session, auth.role_revoke_permission(request)).await?;
-    Ok(done(line, &answer.header).protobuf(&answer))
+    let report = Report::of_lines(answer.roles.clone()).json(json).protobuf(&answer);
+    Ok(report.fields_after(&answer.header, |_| [format!("\"Roles\" :{names}")]))
 }
 
 fn range(permission: &Permission, arguments: &[OsString]) -> Result<KeyRange> {
@@ -173,18 +149,14 @@ pub fn revoked(role: &str, range: &KeyRange) -> String {
 }
 
 pub fn permits(role: &str, answer: &AuthRoleGetResponse) -> Report {
-    let fields = |ids: Ids| {
-        let mut fields = header_fields(&answer.header, ids);
-        fields.extend(answer.perm.iter().flat_map(|perm| {
-            [
-                // etcdctl prints two spaces and no quotes here.
-                format!("\"PermType\" :  {}", perm.perm_type().as_str_name()),
-                format!("\"Key\" : {}", quoted(&perm.key)),
-                format!("\"RangeEnd\" : {}", quoted(&perm.range_end)),
-            ]
-        }));
-        fields
-    };
+    let fields = answer.perm.iter().flat_map(|perm| {
+        [
+            // etcdctl prints two spaces and no quotes here.
+            format!("\"PermType\" :  {}", perm.perm_type().as_str_name()),
+            format!("\"Key\" : {}", quoted(&perm.key)),
+            format!("\"RangeEnd\" : {}", quoted(&perm.range_end)),
+        ]
+    });
     let perm = answer.perm.iter().map(|perm| {
         object()
             .optional("permType", perm.perm_type)
@@ -193,7 +165,10 @@ pub fn permits(role: &str, answer: &AuthRoleGetResponse) -> Report {
     });
     let json = object().with("header", header(&answer.header)).optional("perm", Json::list(perm));
     let lines = role_lines(role, &answer.perm);
-    Report::of_lines(lines).fields(fields).json(json).protobuf(answer)
+    Report::of_lines(lines)
+        .fields_after(&answer.header, |_| fields.clone())
+        .json(json)
+        .protobuf(answer)
 }
 
 /// The permissions of a role in the simple format.

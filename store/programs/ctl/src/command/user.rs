@@ -7,26 +7,48 @@ use detcd_api::etcdserverpb::{
     AuthUserRevokeRoleRequest,
 };
 
-use super::auth::done;
+use super::auth::changed;
 use super::ids;
 use super::role::permits;
-use crate::cli::{Global, Passwd, User, UserAdd, UserGet};
+use crate::cli::{Global, User, UserAdd, UserGet};
 use crate::failure::{Failure, Result};
-use crate::output::Say;
+use crate::output::{self, Say};
 use crate::print::json::{header, object};
 use crate::print::{Report, Style};
-use crate::session::{Session, repeated, sent};
+use crate::session::{Session, repeated};
 use crate::terminal::{end_of_prompt, secret_line};
 
 pub async fn run(user: &User, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
     let report = match user {
-        User::Add(add) => user_add(add, global).await?,
-        User::Delete(names) => user_delete(&names.arguments, global).await?,
+        User::Add(add) => {
+            let request = add_request(add)?;
+            changed!(global, format!("User {} created", request.name), user_add(request))
+        }
+        User::Delete(names) => {
+            let name = user_name("delete", &names.arguments)?.to_owned();
+            let line = format!("User {name} deleted");
+            changed!(global, line, user_delete(AuthUserDeleteRequest { name }))
+        }
         User::Get(get) => return user_get(get, global, style, say).await,
         User::List => user_list(global).await?,
-        User::Passwd(passwd) => user_passwd(passwd, global).await?,
-        User::GrantRole(names) => user_grant(&names.arguments, global).await?,
-        User::RevokeRole(names) => user_revoke(&names.arguments, global).await?,
+        User::Passwd(passwd) => {
+            let name = user_name("passwd", &passwd.arguments)?.to_owned();
+            let password = password(&name, passwd.interactive)?;
+            let request = AuthUserChangePasswordRequest { name, password, ..Default::default() };
+            changed!(global, "Password updated".to_owned(), user_change_password(request))
+        }
+        User::GrantRole(names) => {
+            let refusal = "user grant command requires user name and role name as its argument";
+            let [user, role] = two(&names.arguments, refusal)?;
+            let line = format!("Role {role} is granted to user {user}");
+            changed!(global, line, user_grant_role(AuthUserGrantRoleRequest { user, role }))
+        }
+        User::RevokeRole(names) => {
+            let refusal = "user revoke-role requires user name and role name as its argument";
+            let [name, role] = two(&names.arguments, refusal)?;
+            let line = format!("Role {role} is revoked from user {name}");
+            changed!(global, line, user_revoke_role(AuthUserRevokeRoleRequest { name, role }))
+        }
     };
     say(&report.print(style)?);
     Ok(())
@@ -35,23 +57,6 @@ pub async fn run(user: &User, global: &Global, style: &Style, say: &mut impl Say
 fn user_name<'a>(command: &str, arguments: &'a [String]) -> Result<&'a str> {
     let refusal = format!("user {command} command requires user name as its argument");
     ids::one(arguments, &refusal)
-}
-
-async fn user_add(add: &UserAdd, global: &Global) -> Result<Report> {
-    let request = add_request(add)?;
-    let name = request.name.clone();
-    let session = Session::open(global).await?;
-    let answer = sent!(session, auth.user_add(request)).await?;
-    Ok(done(format!("User {name} created"), &answer.header).protobuf(&answer))
-}
-
-async fn user_delete(arguments: &[String], global: &Global) -> Result<Report> {
-    let name = user_name("delete", arguments)?.to_owned();
-    let line = format!("User {name} deleted");
-    let session = Session::open(global).await?;
-    let request = AuthUserDeleteRequest { name };
-    let answer = sent!(session, auth.user_delete(request)).await?;
-    Ok(done(line, &answer.header).protobuf(&answer))
 }
 
 async fn user_get(get: &UserGet, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
@@ -82,35 +87,6 @@ async fn user_list(global: &Global) -> Result<Report> {
     let answer = repeated!(session, auth.user_list(request)).await?;
     let json = object().with("header", header(&answer.header)).with("users", &answer.users);
     Ok(Report::of_lines(answer.users.clone()).json(json).protobuf(&answer))
-}
-
-async fn user_passwd(passwd: &Passwd, global: &Global) -> Result<Report> {
-    let name = user_name("passwd", &passwd.arguments)?.to_owned();
-    let password = password(&name, passwd.interactive)?;
-    let session = Session::open(global).await?;
-    let request = AuthUserChangePasswordRequest { name, password, ..Default::default() };
-    let answer = sent!(session, auth.user_change_password(request)).await?;
-    Ok(done("Password updated".to_owned(), &answer.header).protobuf(&answer))
-}
-
-async fn user_grant(arguments: &[String], global: &Global) -> Result<Report> {
-    let refusal = "user grant command requires user name and role name as its argument";
-    let [user, role] = two(arguments, refusal)?;
-    let line = format!("Role {role} is granted to user {user}");
-    let session = Session::open(global).await?;
-    let request = AuthUserGrantRoleRequest { user, role };
-    let answer = sent!(session, auth.user_grant_role(request)).await?;
-    Ok(done(line, &answer.header).protobuf(&answer))
-}
-
-async fn user_revoke(arguments: &[String], global: &Global) -> Result<Report> {
-    let refusal = "user revoke-role requires user name and role name as its argument";
-    let [name, role] = two(arguments, refusal)?;
-    let line = format!("Role {role} is revoked from user {name}");
-    let session = Session::open(global).await?;
-    let request = AuthUserRevokeRoleRequest { name, role };
-    let answer = sent!(session, auth.user_revoke_role(request)).await?;
-    Ok(done(line, &answer.header).protobuf(&answer))
 }
 
 fn two(arguments: &[String], refusal: &str) -> Result<[String; 2]> {
@@ -167,10 +143,8 @@ fn first_word(line: &str) -> String {
 }
 
 fn print(text: &str) {
-    use std::io::Write as _;
-    let mut out = std::io::stdout().lock();
     // A failure to print the prompt does not prevent the user from typing the password.
-    let _ = out.write_all(text.as_bytes()).and_then(|()| out.flush());
+    let _ = output::write(&mut std::io::stdout().lock(), text.as_bytes());
 }
 
 pub fn roles_of(name: &str, answer: &AuthUserGetResponse) -> Report {

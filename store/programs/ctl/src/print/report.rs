@@ -1,9 +1,10 @@
 //! Output that a command formats itself, for response types that the shared printers do not handle.
 
+use detcd_api::etcdserverpb::ResponseHeader;
 use prost::Message;
 
 use super::json::Json;
-use super::{Format, Ids, Style};
+use super::{Format, Ids, Style, header_fields};
 use crate::failure::{Failure, Result};
 
 /// A command's output, rendered in each format. `None` means that the command does not support the
@@ -30,6 +31,16 @@ impl Report {
     pub(crate) fn fields(self, lines: impl Fn(Ids) -> Vec<String>) -> Self {
         let [fields, hex_fields] = [false, true].map(|hex| Some(text(lines(Ids { hex }))));
         Self { fields, hex_fields, ..self }
+    }
+
+    /// Like [`Self::fields`], but the fields of `header` come first.
+    #[must_use]
+    pub(crate) fn fields_after<I: IntoIterator<Item = String>>(
+        self,
+        header: &Option<ResponseHeader>,
+        lines: impl Fn(Ids) -> I,
+    ) -> Self {
+        self.fields(|ids| header_fields(header, ids).into_iter().chain(lines(ids)).collect())
     }
 
     #[must_use]
