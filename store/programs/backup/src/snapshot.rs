@@ -18,10 +18,7 @@ use detcd_ctl::{command, offline};
 /// Makes the read that shows whether a member is up to date.
 pub(crate) async fn read(member: &Global, request: RangeRequest) -> Result<RangeResponse, Failure> {
     let session = Session::open(member).await?;
-    let read = session.repeat(|| {
-        let (mut kv, request) = (session.client.kv(), request.clone());
-        async move { kv.range(request).await }
-    });
+    let read = session.repeat(|| async { session.client.kv().range(request.clone()).await });
     read.await.map_err(|failure| failure.because("cannot confirm that the member has a quorum"))
 }
 

@@ -73,11 +73,8 @@ impl Scan {
     }
 
     async fn read_page(&mut self) -> Result<(), RequestFailure> {
-        let reading = self.session.attempt(|| {
-            let (mut kv, request) = (self.session.client.kv(), self.request.clone());
-            async move { kv.range(request).await }
-        });
-        let found = reading.await?;
+        let read = || async { self.session.client.kv().range(self.request.clone()).await };
+        let found = self.session.attempt(read).await?;
         if self.request.revision == 0 {
             self.request.revision = found.header.as_ref().map_or(0, |header| header.revision);
         }

@@ -3,7 +3,7 @@
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use detcd_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
-use detcd_api::etcdserverpb::{Compare, RequestOp, TxnRequest, request_op};
+use detcd_api::etcdserverpb::{Compare, RequestOp, TxnRequest};
 
 use crate::cli::{Del, Get, Put, lenient, plain_switches};
 use crate::command::{del, get, put};
@@ -105,16 +105,17 @@ fn operation(parser: &mut clap::Command, line: &[u8]) -> Result<RequestOp> {
         || Failure::input(format!("invalid txn request: {}", String::from_utf8_lossy(line)));
     let words = plain_switches(words(line).ok_or_else(invalid)?);
     let mut matches = parser.try_get_matches_from_mut(words).map_err(|_| invalid())?;
-    let request = match Operation::from_arg_matches_mut(&mut matches).map_err(|_| invalid())? {
-        Operation::Put(put) => request_op::Request::RequestPut(put::request(&put, None)?),
-        Operation::Get(get) => request_op::Request::RequestRange(get::request(&get)?),
-        Operation::Del(del) => request_op::Request::RequestDeleteRange(del::request(&del)?),
-    };
-    Ok(RequestOp { request: Some(request) })
+    Ok(match Operation::from_arg_matches_mut(&mut matches).map_err(|_| invalid())? {
+        Operation::Put(put) => put::request(&put, None)?.into(),
+        Operation::Get(get) => get::request(&get)?.into(),
+        Operation::Del(del) => del::request(&del)?.into(),
+    })
 }
 
 #[cfg(test)]
 mod tests {
+    use detcd_api::etcdserverpb::request_op;
+
     use super::*;
 
     #[test]

@@ -122,9 +122,8 @@ impl Benchmark {
         while self.turn().await {
             let request = PutRequest::new(self.key(), value.clone());
             let begin = Moment::now();
-            match session.client.kv().put(request).await {
-                Ok(_) => {}
-                Err(status) => *tally.errors.entry(status.message().to_owned()).or_default() += 1,
+            if let Err(status) = session.client.kv().put(request).await {
+                *tally.errors.entry(status.message().to_owned()).or_default() += 1;
             }
             tally.add(begin.elapsed().as_secs_f64());
         }

@@ -190,8 +190,7 @@ async fn refuse_keys(session: &Session, prefix: &str) -> Result<()> {
         return Err(Failure::arguments(text));
     }
     let KeyRange { key, end } = KeyRange::prefix(prefix.as_bytes());
-    let (key, range_end) = (key.into(), end.into());
-    let request = RangeRequest { key, range_end, limit: 1, ..RangeRequest::default() };
+    let request = RangeRequest { limit: 1, ..RangeRequest::between(key, end) };
     let found = repeated!(session, kv.range(request)).await?;
     if found.kvs.is_empty() {
         return Ok(());
@@ -209,8 +208,7 @@ async fn clean_up(
     say: &mut impl Say,
 ) -> Result<()> {
     let KeyRange { key, end } = KeyRange::prefix(prefix.as_bytes());
-    let (key, range_end) = (key.into(), end.into());
-    let request = DeleteRangeRequest { key, range_end, prev_kv: false };
+    let request = DeleteRangeRequest::between(key, end);
     // Deleting many keys takes long, so there is no time limit.
     let deleted = session.client.kv().delete_range(request).await?.into_inner();
     if compact {

@@ -5,9 +5,9 @@ use detcd_api::etcdserverpb::{
 };
 use futures_util::future::join_all;
 use openraft_rt::Instant as _;
-use tonic::Code;
+use tonic::{Code, Response};
 
-use crate::cli::{Endpoint, Endpoints, Global, Hashkv};
+use crate::cli::{Endpoint, Global, Hashkv};
 use crate::duration::Moment;
 use crate::failure::{Failure, Result};
 use crate::output::Say;
@@ -25,21 +25,16 @@ pub async fn run(
     say: &mut impl Say,
 ) -> Result<()> {
     match endpoint {
-        Endpoint::Health(endpoints) => health(endpoints, global, style, say).await,
-        Endpoint::Status(endpoints) => status(endpoints, global, style, say).await,
+        Endpoint::Health(endpoints) => health(endpoints.cluster, global, style, say).await,
+        Endpoint::Status(endpoints) => status(endpoints.cluster, global, style, say).await,
         Endpoint::Hashkv(endpoints) => hashkv(endpoints, global, style, say).await,
     }
 }
 
-async fn health(
-    endpoints: &Endpoints,
-    global: &Global,
-    style: &Style,
-    say: &mut impl Say,
-) -> Result<()> {
-    let checks = chosen(endpoints.cluster, global).await?.into_iter().map(async |endpoint| {
+async fn health(cluster: bool, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
+    let checks = chosen(cluster, global).await?.into_iter().map(async |endpoint| {
         let begin = Moment::now();
-        let error = check(&endpoint, global).await.err();
+        let error = check(&endpoint, global).await.err().map(Failure::into_text);
         Health { endpoint, took: begin.elapsed(), error }
     });
     let all = join_all(checks).await;
@@ -48,45 +43,44 @@ async fn health(
     if healthy { Ok(()) } else { Err(Failure::error("unhealthy cluster")) }
 }
 
-async fn check(endpoint: &str, global: &Global) -> Result<(), String> {
-    let told = |failure: Failure| failure.text.unwrap_or_default();
-    let session = Session::open_one(endpoint, global).await.map_err(told)?;
-    let request = RangeRequest::key(HEALTH_KEY.to_vec());
+async fn check(endpoint: &str, global: &Global) -> Result<()> {
+    let session = Session::open_one(endpoint, global).await?;
     let read = || async {
-        match session.client.kv().range(request.clone()).await {
-            // "Permission denied" counts as healthy, because the server checks permissions only
-            // after a quorum has confirmed the read.
-            Err(status) if status.code() == Code::PermissionDenied => {
-                Ok(tonic::Response::new(Default::default()))
-            }
-            other => other,
-        }
+        let found = session.client.kv().range(RangeRequest::key(HEALTH_KEY)).await;
+        // "Permission denied" counts as healthy, because the server checks permissions only
+        // after a quorum has confirmed the read.
+        empty_if(Code::PermissionDenied, found)
     };
-    session.repeat(read).await.map_err(told)?;
+    session.repeat(read).await?;
     let alarms = || async {
-        match session.client.maintenance().alarm(AlarmRequest::default()).await {
-            // A server without the alarm API has no alarms.
-            Err(status) if status.code() == Code::Unimplemented => {
-                Ok(tonic::Response::new(Default::default()))
-            }
-            other => other,
-        }
+        let found = session.client.maintenance().alarm(AlarmRequest::default()).await;
+        // A server without the alarm API has no alarms.
+        empty_if(Code::Unimplemented, found)
     };
-    let raised = session.repeat(alarms).await.map_err(told)?.alarms;
+    let raised = session.repeat(alarms).await?.alarms;
     let names: String =
         raised.iter().map(|alarm| format!("{} ", alarm.alarm().as_str_name())).collect();
-    if names.is_empty() { Ok(()) } else { Err(format!("Active Alarm(s): {names}")) }
+    if names.is_empty() { Ok(()) } else { Err(Failure::error(format!("Active Alarm(s): {names}"))) }
 }
 
-async fn status(
-    endpoints: &Endpoints,
-    global: &Global,
-    style: &Style,
-    say: &mut impl Say,
-) -> Result<()> {
+fn empty_if<T: Default>(
+    code: Code,
+    answer: tonic::Result<Response<T>>,
+) -> tonic::Result<Response<T>> {
+    match answer {
+        Err(status) if status.code() == code => Ok(Response::new(T::default())),
+        other => other,
+    }
+}
+
+async fn status(cluster: bool, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
     let (mut all, mut missing) = (Vec::new(), false);
-    for endpoint in &chosen(endpoints.cluster, global).await? {
-        match ask_status(endpoint, global).await {
+    for endpoint in &chosen(cluster, global).await? {
+        let asked = async {
+            let session = Session::open_for_rescue(endpoint, global).await?;
+            repeated!(session, maintenance.status(StatusRequest {})).await
+        };
+        match asked.await {
             Ok(status) => all.push((endpoint.clone(), status)),
             Err(failure) => {
                 missing = true;
@@ -98,14 +92,6 @@ async fn status(
     say(&style.print(&Answer::Status(all))?);
     // The errors were printed above, so fail without a message.
     if missing { Err(Failure { text: None, code: 1 }) } else { Ok(()) }
-}
-
-async fn ask_status(
-    endpoint: &str,
-    global: &Global,
-) -> Result<detcd_api::etcdserverpb::StatusResponse> {
-    let session = Session::open_for_rescue(endpoint, global).await?;
-    repeated!(session, maintenance.status(StatusRequest {})).await
 }
 
 /// Returns the client URLs of all members if `all` is true, and otherwise the value of

@@ -169,10 +169,7 @@ async fn copy_all(
 /// Reads one page from the source, reconnecting and retrying if the connection is lost.
 async fn read(from: &mut Session, request: &RangeRequest) -> Result<RangeResponse> {
     loop {
-        let reading = from.attempt(|| {
-            let (mut kv, request) = (from.client.kv(), request.clone());
-            async move { kv.range(request).await }
-        });
+        let reading = from.attempt(|| async { from.client.kv().range(request.clone()).await });
         let reason = match reading.await {
             Ok(found) => return Ok(found),
             Err(RequestFailure { failure, is_lost: false }) => return Err(failure),
@@ -230,10 +227,8 @@ impl Destination<'_> {
         let changes = ops.len() as u64;
         let txn = TxnRequest { success: ops, ..TxnRequest::default() };
         loop {
-            let writing = self.session.attempt(|| {
-                let (mut kv, txn) = (self.session.client.kv(), txn.clone());
-                async move { kv.txn(txn).await }
-            });
+            let client = &self.session.client;
+            let writing = self.session.attempt(|| async { client.kv().txn(txn.clone()).await });
             let Err(RequestFailure { failure, is_lost }) = writing.await else { break };
             if !is_lost {
                 return Err(failure.because("cannot write to the destination"));

@@ -48,8 +48,10 @@ use crate::{completion, discovery, help};
 /// The global flags, with discovered endpoints if the command needs a server.
 async fn flags(cli: &Cli) -> Result<Global> {
     match &cli.command {
-        Command::Version | Command::Options | Command::Completion(_) => Ok(cli.global.clone()),
-        Command::Snapshot(snapshot) if !matches!(snapshot, Snapshot::Save { .. }) => {
+        Command::Version
+        | Command::Options
+        | Command::Completion(_)
+        | Command::Snapshot(Snapshot::Status { .. } | Snapshot::Restore(_)) => {
             Ok(cli.global.clone())
         }
         _ => discovery::with_endpoints(&cli.global).await,
@@ -60,69 +62,59 @@ async fn flags(cli: &Cli) -> Result<Global> {
 pub async fn run(cli: &Cli, say: &mut impl Say) -> Result<()> {
     let global = &flags(cli).await?;
     // Unknown formats are refused before any request is sent.
-    let style = Style::new(global)?;
-    let answer = match &cli.command {
-        Command::Version => {
-            say(versions("etcdctl").as_bytes());
-            return Ok(());
-        }
-        Command::Options => {
-            say(help::options(&Cli::command()).as_bytes());
-            return Ok(());
-        }
+    let style = &Style::new(global)?;
+    let text = match &cli.command {
+        Command::Version => versions("etcdctl").into_bytes(),
+        Command::Options => help::options(&Cli::command()).into_bytes(),
         Command::Completion(completion) => {
-            let program = cli.program.as_str();
-            say(&completion::script(Cli::command(), program, &completion.arguments)?);
-            return Ok(());
+            completion::script(Cli::command(), &cli.program, &completion.arguments)?
         }
         Command::Check(check) => return check::run(check, global, say).await,
         Command::MakeMirror(mirror) => return make_mirror::run(mirror, global, say).await,
-        Command::Downgrade(downgrade) => {
-            return downgrade::run(downgrade, global, &style, say).await;
-        }
-        Command::Watch(watch) => return watch::run(watch, global, &style, say).await,
-        Command::Endpoint(endpoint) => return endpoint::run(endpoint, global, &style, say).await,
-        Command::Lease(lease) => return lease::run(lease, global, &style, say).await,
+        Command::Downgrade(asked) => return downgrade::run(asked, global, style, say).await,
+        Command::Watch(watch) => return watch::run(watch, global, style, say).await,
+        Command::Endpoint(endpoint) => return endpoint::run(endpoint, global, style, say).await,
+        Command::Lease(lease) => return lease::run(lease, global, style, say).await,
         Command::Snapshot(snapshot) => return snapshot::run(snapshot, global, say).await,
-        Command::Alarm(alarm) => return alarm::run(alarm, global, &style, say).await,
+        Command::Alarm(alarm) => return alarm::run(alarm, global, style, say).await,
         Command::Defrag(defrag) => return maintenance::defrag(defrag, global, say).await,
         Command::MoveLeader(asked) => {
-            return maintenance::move_leader(asked, global, &style, say).await;
+            return maintenance::move_leader(asked, global, style, say).await;
         }
-        Command::Auth(auth) => return auth::auth(auth, global, &style, say).await,
-        Command::User(user) => return user::run(user, global, &style, say).await,
-        Command::Role(role) => return role::run(role, global, &style, say).await,
-        Command::Lock(lock) => return lock::run(lock, global, &style, say).await,
-        Command::Elect(elect) => return elect::run(elect, global, &style, say).await,
-        Command::Member(member) => return member::run(member, global, &style, say).await,
-        Command::Diff(diff) => return diff::run(diff, global, &style, say).await,
-        Command::Export(export) => return export::run(export, global, &style, say).await,
-        Command::Import(import) => return import::run(import, global, &style, say).await,
-        Command::Top(top) => return top::run(top, global, &style, say).await,
-        Command::Doctor(doctor) => return doctor::run(doctor, global, &style, say).await,
-        Command::Get(get) if get.tree => return tree::run(get, global, &style, say).await,
+        Command::Auth(auth) => return auth::auth(auth, global, style, say).await,
+        Command::User(user) => return user::run(user, global, style, say).await,
+        Command::Role(role) => return role::run(role, global, style, say).await,
+        Command::Lock(lock) => return lock::run(lock, global, style, say).await,
+        Command::Elect(elect) => return elect::run(elect, global, style, say).await,
+        Command::Member(member) => return member::run(member, global, style, say).await,
+        Command::Diff(diff) => return diff::run(diff, global, style, say).await,
+        Command::Export(export) => return export::run(export, global, style, say).await,
+        Command::Import(import) => return import::run(import, global, style, say).await,
+        Command::Top(top) => return top::run(top, global, style, say).await,
+        Command::Doctor(doctor) => return doctor::run(doctor, global, style, say).await,
+        Command::Get(get) if get.tree => return tree::run(get, global, style, say).await,
         Command::Put(put) => {
             let request = put::request(put, put::value_from_stdin(put)?)?;
             let session = Session::open(global).await?;
-            Answer::Put(sent!(session, kv.put(request)).await?)
+            style.print(&Answer::Put(sent!(session, kv.put(request)).await?))?
         }
-        Command::Get(get) => get::run(get, global, &style).await?,
+        Command::Get(get) => style.print(&get::run(get, global, style).await?)?,
         Command::Del(del) => {
             let request = del::request(del)?;
             del::warn_of_range(del).await;
             let session = Session::open(global).await?;
-            Answer::Del(sent!(session, kv.delete_range(request)).await?)
+            style.print(&Answer::Del(sent!(session, kv.delete_range(request)).await?))?
         }
         Command::Txn(txn) => {
             // On stdin, the password comes before the transaction.
             Login::of(global)?;
             let request = txn::request_from_stdin(txn, say)?;
             let session = Session::open(global).await?;
-            Answer::Txn(sent!(session, kv.txn(request)).await?)
+            style.print(&Answer::Txn(sent!(session, kv.txn(request)).await?))?
         }
         Command::Compaction(compaction) => return compaction::run(compaction, global, say).await,
     };
-    say(&style.print(&answer)?);
+    say(&text);
     Ok(())
 }
 

@@ -50,10 +50,7 @@ pub(super) async fn run(global: &Global, style: &Style, say: &mut impl Say) -> R
                     streams.push(watching.requests());
                     watches.push(responses(watching, watch.command));
                 }
-                Err(failure) => {
-                    let reason = failure.text.unwrap_or_default();
-                    notice!("Invalid command {text} ({reason})");
-                }
+                Err(failure) => notice!("Invalid command {text} ({})", failure.into_text()),
             },
             Line::Progress => streams.iter().for_each(Requests::ask_progress),
             Line::Invalid(reason) => notice!("Invalid command {text} ({reason})"),

@@ -60,25 +60,18 @@ impl SnapshotPath {
         let len = file.metadata().map_err(failed)?.len();
         let has_hash = len % SECTOR_BYTES == HASH_BYTES;
         let database_bytes = if has_hash { len - HASH_BYTES } else { len };
-        Ok(Self {
-            file,
-            database_bytes,
-            has_hash,
-            pass: Mutex::default(),
-            read_error: OnceLock::new(),
-            is_abandoned: AtomicBool::new(false),
-        })
+        Ok(Self::new(file, database_bytes, has_hash))
+    }
+
+    fn new(file: File, database_bytes: u64, has_hash: bool) -> Self {
+        let (pass, read_error, is_abandoned) = Default::default();
+        Self { file, database_bytes, has_hash, pass, read_error, is_abandoned }
     }
 
     /// Another handle to the file, whose reads show no progress.
     pub(super) fn without_progress(&self) -> Result<Self> {
-        Ok(Self {
-            file: self.file.try_clone().map_err(|error| Failure::error(error.to_string()))?,
-            pass: Mutex::default(),
-            read_error: OnceLock::new(),
-            is_abandoned: AtomicBool::new(false),
-            ..*self
-        })
+        let file = self.file.try_clone().map_err(|error| Failure::error(error.to_string()))?;
+        Ok(Self::new(file, self.database_bytes, self.has_hash))
     }
 
     /// Makes all further reads of pages through this handle fail, which ends a scan on another thread.

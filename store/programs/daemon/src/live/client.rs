@@ -51,13 +51,8 @@ impl Client {
         let mut problems = Vec::new();
         for url in config.listen_client_urls.iter().chain(&config.advertise_client_urls) {
             let asking = async {
-                let session = Session::open_without_retry(url, credentials)
-                    .await
-                    .map_err(Failure::into_text)?;
-                session
-                    .answer(session.client.maintenance().status(StatusRequest {}))
-                    .await
-                    .map_err(Failure::into_text)
+                let session = Session::open_without_retry(url, credentials).await?;
+                session.answer(session.client.maintenance().status(StatusRequest {})).await
             };
             let problem = match tokio::time::timeout(SEARCH_LIMIT, asking).await {
                 Ok(Ok(status)) if status.header.is_some_and(|it| it.member_id == member) => {
@@ -70,7 +65,7 @@ impl Client {
                     });
                 }
                 Ok(Ok(_)) => "another member answers".to_owned(),
-                Ok(Err(problem)) => problem,
+                Ok(Err(failure)) => failure.into_text(),
                 Err(_) => "no answer".to_owned(),
             };
             problems.push(format!("{url}: {problem}"));
@@ -113,7 +108,7 @@ impl Client {
     pub(super) async fn delete(&self, key: Bytes) -> Result<i64, String> {
         let mut kept = self.session.lock().await;
         let session = self.reuse(&mut kept).await?;
-        let request = DeleteRangeRequest { key, ..DeleteRangeRequest::default() };
+        let request = DeleteRangeRequest::key(key);
         let answer = session.client.kv().delete_range(request).await.inspect_err(|_| *kept = None);
         Ok(answer.map_err(failed("write"))?.into_inner().header.unwrap_or_default().revision)
     }
