@@ -3,6 +3,8 @@
 //! Timeline shapes (bars and marks) that would be hidden behind other shapes are removed first. The shapes of faults
 //! and members, and the evidence of the violation, are removed last.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 
 use crate::diagnostics::{Diagnostics, LaneGroup, Tone};
@@ -40,11 +42,7 @@ impl Diagnostics {
     /// Trims the timeline, log and script to their size limits, and notes the omissions in `left_out`. A second call
     /// changes nothing.
     pub fn trim(&mut self) {
-        self.trim_to(SHAPES_MAX);
-    }
-
-    fn trim_to(&mut self, shapes_max: usize) {
-        self.trim_shapes(shapes_max);
+        self.trim_shapes(SHAPES_MAX);
         let lines = trim_lines(&mut self.log, LOG_MAX);
         self.note(lines, "earlier log lines");
         let end = self.script.floor_char_boundary(SCRIPT_MAX);
@@ -91,10 +89,14 @@ impl Diagnostics {
         let mut shapes = Vec::new();
         for (number, lane) in self.timeline.lanes.iter().enumerate() {
             let is_frame = !matches!(lane.group, LaneGroup::Client | LaneGroup::Watch);
-            let mut drawn: Vec<(Tone, u64)> = Vec::new();
+            // The end of the last visible shape of each colour.
+            let mut drawn: BTreeMap<&str, u64> = BTreeMap::new();
             let mut shape = |begin: u64, last: u64, tone: Tone, bytes: usize, place: usize| {
                 let distance = begin.saturating_sub(to).max(from.saturating_sub(last));
-                let is_covered = covers(&mut drawn, tone, last);
+                let is_covered = drawn.get(tone.class()).is_some_and(|end| last < end + PIXEL_US);
+                if !is_covered {
+                    drawn.insert(tone.class(), last);
+                }
                 let worth = match tone {
                     Tone::Witness => Worth::Witness,
                     _ if is_frame => Worth::Frame,
@@ -125,21 +127,6 @@ fn what(cut: &[Shape]) -> String {
             crate::text::seconds(distance)
         ),
         None => "shapes hidden by others of the same colour".to_owned(),
-    }
-}
-
-/// Whether an earlier shape of the same colour hides this one. If not, records this shape's end in `drawn`.
-fn covers(drawn: &mut Vec<(Tone, u64)>, tone: Tone, last: u64) -> bool {
-    match drawn.iter_mut().find(|(old, _)| *old == tone) {
-        Some((_, end)) if last < *end + PIXEL_US => true,
-        Some((_, end)) => {
-            *end = last;
-            false
-        }
-        None => {
-            drawn.push((tone, last));
-            false
-        }
     }
 }
 
@@ -219,7 +206,7 @@ mod tests {
     #[test]
     fn hidden_shapes_are_trimmed_before_distant_ones() {
         let mut diagnostics = diagnostics();
-        diagnostics.trim_to(500_000);
+        diagnostics.trim_shapes(500_000);
         // Operations are 1 ms apart and a pixel covers about 17 ms. Outside the window around the finding, only one
         // operation per pixel must be kept.
         let far = |bar: &&Bar| bar.from_us < 29 * SECOND;

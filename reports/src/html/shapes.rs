@@ -1,5 +1,7 @@
 //! Draws the bars and marks of one timeline lane as SVG, within a byte budget.
 
+use std::collections::BTreeMap;
+
 use maud::html;
 
 use super::px;
@@ -15,7 +17,7 @@ const NEAR: f64 = 1.0;
 const BAR_MIN: f64 = 1.2;
 
 #[derive(Debug, Clone)]
-pub(super) struct Shape {
+struct Shape {
     is_witness: bool,
     svg: String,
 }
@@ -25,33 +27,36 @@ pub(super) struct Shapes {
     list: Vec<Shape>,
     /// The number of shapes that are not drawn, because an earlier shape of the same colour hides them.
     pub(super) covered: usize,
+    /// The right edge of the last drawn shape of each colour and row.
+    ends: BTreeMap<(&'static str, usize), f64>,
 }
 
 impl Shapes {
     /// The shapes of a lane within the view.
     pub(super) fn of(lane: &Lane, place: &Place, view: &View, end_us: u64) -> Self {
         let mut shapes = Self::default();
-        let mut last: Vec<(Tone, usize, f64)> = Vec::new();
         for (bar, row) in shown(lane, view, end_us).into_iter().zip(&place.stack.rows) {
             let Some(row) = *row else { continue };
             let (_, right) = extent(bar, view, end_us);
-            if is_new(&mut last, (bar.tone, row, right)) {
-                let svg = draw_bar(bar, place.row(row), view, end_us);
-                shapes.list.push(Shape { is_witness: bar.tone == Tone::Witness, svg });
-            } else {
-                shapes.covered += 1;
-            }
+            shapes.add(bar.tone, row, right, || draw_bar(bar, place.row(row), view, end_us));
         }
-        last.clear();
+        shapes.ends.clear();
         for mark in lane.marks.iter().filter(|mark| view.shows(mark.at_us, mark.at_us)) {
-            if is_new(&mut last, (mark.tone, 0, view.x(mark.at_us))) {
-                let svg = draw_mark(mark, place.row(0), view);
-                shapes.list.push(Shape { is_witness: mark.tone == Tone::Witness, svg });
-            } else {
-                shapes.covered += 1;
-            }
+            shapes.add(mark.tone, 0, view.x(mark.at_us), || draw_mark(mark, place.row(0), view));
         }
         shapes
+    }
+
+    /// Draws a shape only if it ends visibly after the previous shape of the same colour and row. Evidence of the
+    /// violation is always drawn.
+    fn add(&mut self, tone: Tone, row: usize, right: f64, draw: impl FnOnce() -> String) {
+        let (key, is_witness) = ((tone.class(), row), tone == Tone::Witness);
+        if !is_witness && self.ends.get(&key).is_some_and(|end| right < end + NEAR) {
+            self.covered += 1;
+        } else {
+            self.ends.insert(key, right);
+            self.list.push(Shape { is_witness, svg: draw() });
+        }
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -90,23 +95,6 @@ impl Shapes {
     }
 }
 
-/// Whether a shape is worth drawing: it must end visibly after the previous shape of the same colour and row. Evidence
-/// of the violation is always drawn.
-fn is_new(last: &mut Vec<(Tone, usize, f64)>, (tone, row, right): (Tone, usize, f64)) -> bool {
-    let before = last.iter_mut().find(|(old, at, _)| (*old, *at) == (tone, row));
-    match before {
-        Some((_, _, end)) if tone != Tone::Witness && right < *end + NEAR => false,
-        Some((_, _, end)) => {
-            *end = right;
-            true
-        }
-        None => {
-            last.push((tone, row, right));
-            true
-        }
-    }
-}
-
 /// The bars of a lane within the view.
 pub(super) fn shown<'a>(lane: &'a Lane, view: &View, end_us: u64) -> Vec<&'a Bar> {
     let is_shown = |bar: &&Bar| view.shows(bar.from_us, bar.to_us.unwrap_or(end_us));
@@ -120,14 +108,8 @@ pub(super) fn stack(lane: &Lane, view: &View, end_us: u64) -> Stack {
     if !matches!(lane.group, LaneGroup::Finding | LaneGroup::Fault) {
         return Stack::flat(bars.len());
     }
-    let spans: Vec<_> = bars
-        .into_iter()
-        .map(|bar| {
-            let (left, right) = extent(bar, view, end_us);
-            left..right
-        })
-        .collect();
-    Stack::of(&spans)
+    let extents = bars.into_iter().map(|bar| extent(bar, view, end_us));
+    Stack::of(&Vec::from_iter(extents.map(|(left, right)| left..right)))
 }
 
 fn extent(bar: &Bar, view: &View, end_us: u64) -> (f64, f64) {

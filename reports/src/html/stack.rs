@@ -29,16 +29,12 @@ impl Stack {
         let mut rows = vec![None; spans.len()];
         for place in order {
             let span = &spans[place];
-            let free = ends.iter().position(|end| *end <= span.start);
-            let row = free.or_else(|| {
-                ends.push(f64::NEG_INFINITY);
-                Some(ends.len() - 1).filter(|row| *row < ROWS_MAX)
-            });
-            ends.truncate(ROWS_MAX);
-            if let Some(row) = row {
+            let row = ends.iter().position(|end| *end <= span.start).unwrap_or(ends.len());
+            if row < ROWS_MAX {
+                ends.resize(ends.len().max(row + 1), 0.0);
                 ends[row] = span.end;
+                rows[place] = Some(row);
             }
-            rows[place] = row;
         }
         Self { rows, height: ends.len().max(1) }
     }

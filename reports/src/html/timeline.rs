@@ -161,15 +161,8 @@ fn grid(view: &View, height: f64) -> Markup {
 /// The distance between grid lines: a round number of microseconds, about 90 pixels wide.
 fn tick(span_us: u64, width: f64) -> u64 {
     let wanted = (span_us as f64 * 90.0 / width.max(90.0)).max(1.0);
-    let mut step = 1;
-    loop {
-        for factor in [1, 2, 5] {
-            if (step * factor) as f64 >= wanted {
-                return step * factor;
-            }
-        }
-        step *= 10;
-    }
+    let mut round = (0..).flat_map(|power| [1, 2, 5].map(|factor| factor * 10_u64.pow(power)));
+    round.find(|step| *step as f64 >= wanted).expect("the steps grow without end")
 }
 
 pub(super) fn legend() -> Markup {
