@@ -92,14 +92,11 @@ fn whole(command: &str) -> String {
     let mut words = Vec::new();
     let mut all = command.split(' ');
     while let Some(word) = all.next() {
-        let option = ["--shard", "--report-dir"].into_iter().find(|option| {
-            word.strip_prefix(option).is_some_and(|rest| rest.is_empty() || rest.starts_with('='))
-        });
-        match option {
+        match word.split_once('=') {
+            Some(("--shard" | "--report-dir", _)) => {}
             // The form `--option value`: drop the value too.
-            Some(option) if option == word => drop(all.next()),
-            Some(_) => {}
-            None => words.push(word),
+            None if matches!(word, "--shard" | "--report-dir") => drop(all.next()),
+            _ => words.push(word),
         }
     }
     words.join(" ")

@@ -151,14 +151,8 @@ fn diagnostics_text(out: &mut String, diagnostics: &Diagnostics) {
         put!(out, "\nmembers at {} s, at the time of the finding\n", seconds(then.at_us));
         text_table::aligned(out, &then.table);
     }
-    if !diagnostics.members.rows.is_empty() {
-        out.push_str("\nmembers at the end\n");
-        text_table::aligned(out, &diagnostics.members);
-    }
-    if !diagnostics.ledger.rows.is_empty() {
-        out.push_str("\nassumptions of this run\n");
-        text_table::aligned(out, &diagnostics.ledger);
-    }
+    text_table::titled(out, "members at the end", &diagnostics.members);
+    text_table::titled(out, "assumptions of this run", &diagnostics.ledger);
     if !diagnostics.statistics.is_empty() {
         out.push_str("\nstatistics\n");
         for (name, value) in &diagnostics.statistics {

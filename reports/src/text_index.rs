@@ -1,7 +1,7 @@
 //! The index page of a campaign as text, for terminals.
 
 use crate::diagnostics::Table;
-use crate::failed_runs::{Failed, failed};
+use crate::failed_runs::failed;
 use crate::record::{Campaign, Coverage, Scenario};
 use crate::skipped_steps::{SparedSteps, spared_steps};
 use crate::text::{grouped, put, times};
@@ -33,12 +33,8 @@ pub fn index_text(campaign: &Campaign) -> String {
 }
 
 fn section(out: &mut String, title: &str, columns: &[&str], rows: Vec<Vec<String>>) {
-    if rows.is_empty() {
-        return;
-    }
-    put!(out, "\n{title}\n");
     let columns = columns.iter().map(|column| (*column).to_owned()).collect();
-    text_table::aligned(out, &Table { columns, rows });
+    text_table::titled(out, title, &Table { columns, rows });
 }
 
 fn minimum_counts(out: &mut String, campaign: &Campaign) {
@@ -88,7 +84,7 @@ fn spared(out: &mut String, campaign: &Campaign) {
 }
 
 fn failures(out: &mut String, campaign: &Campaign) {
-    let Failed { shown, left_out } = failed(campaign);
+    let (shown, left_out) = failed(campaign);
     if shown.is_empty() {
         return;
     }

@@ -10,6 +10,14 @@ pub fn aligned(out: &mut String, table: &Table) {
     wrapped(out, &lines, usize::MAX);
 }
 
+/// Prints a table below its title, unless it has no rows.
+pub(crate) fn titled(out: &mut String, title: &str, table: &Table) {
+    if !table.rows.is_empty() {
+        put!(out, "\n{title}\n");
+        aligned(out, table);
+    }
+}
+
 /// Prints rows in columns of at most `letters_max` characters. Longer cells continue on the next line.
 pub(crate) fn wrapped(out: &mut String, lines: &[Vec<String>], letters_max: usize) {
     let cells = |line: &Vec<String>| -> Vec<Vec<String>> {

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::size_limits::{SENTENCE_MAX, fit};
 use super::{badge, left_out, page, titled_table};
-use crate::failed_runs::{Failed, failed};
+use crate::failed_runs::failed;
 use crate::ledger::Ledger;
 use crate::record::{Campaign, Coverage, Scenario};
 use crate::skipped_steps::spared_steps;
@@ -145,7 +145,7 @@ fn injected_faults(campaign: &Campaign) -> Markup {
 
 /// If there are too many failed runs, those with their own page have priority.
 fn failures(campaign: &Campaign) -> Markup {
-    let Failed { shown, left_out: more } = failed(campaign);
+    let (shown, more) = failed(campaign);
     let head = html! { th { "scenario" } th.number { "seed" } th { "verdict" } th { "finding" } th { "replay" } };
     let rows = html! {
         @for (scenario, run) in &shown {

@@ -170,17 +170,14 @@ fn files_that_do_not_belong_together_are_refused() {
         write(&two, &other, &[1], true);
         assert!(matches!(refused(), MergeError::Mixed { what: found, .. } if found == what));
     }
-    let mut commit = origin(Shard::WHOLE);
-    commit.commit = Some("abc".to_owned());
-    write(&two, &commit, &[1], true);
-    let text = refused().to_string();
-    assert!(text.contains("another commit") && text.ends_with("abc instead of none"), "{text}");
-    let mut program = origin(Shard::WHOLE);
-    program.program = Some("00ff".to_owned());
-    write(&two, &program, &[1], true);
-    let text = refused().to_string();
-    assert!(text.contains("another program") && text.ends_with("00ff instead of none"), "{text}");
-    assert_eq!(text.lines().count(), 1);
+    let (mut commit, mut program) = (origin(Shard::WHOLE), origin(Shard::WHOLE));
+    (commit.commit, program.program) = (Some("00ff".to_owned()), Some("00ff".to_owned()));
+    for (what, other) in [("another commit", commit), ("another program", program)] {
+        write(&two, &other, &[1], true);
+        let text = refused().to_string();
+        assert!(text.contains(what) && text.ends_with("00ff instead of none"), "{text}");
+        assert_eq!(text.lines().count(), 1);
+    }
     assert_eq!(merge(&[]).unwrap_err(), MergeError::Nothing);
 }
 

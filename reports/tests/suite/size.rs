@@ -103,15 +103,7 @@ fn large_run() -> Run {
 
 fn page_of(run: &Run) -> String {
     let scenario = Scenario { name: "large".into(), about: long_text(100_000), runs: vec![] };
-    let campaign = Campaign {
-        title: "large".into(),
-        command: "cargo sim".into(),
-        commit: Some(long_text(100_000)),
-        verdict: run.verdict,
-        wall_us: 1,
-        jobs: 1,
-        ..Campaign::default()
-    };
+    let campaign = Campaign { commit: Some(long_text(100_000)), ..Campaign::default() };
     failure_page(&campaign, &scenario, run)
 }
 
