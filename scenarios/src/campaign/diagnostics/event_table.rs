@@ -52,8 +52,7 @@ pub(super) fn of(ran: &Ran, judged: &Judged, end: Micros) -> Plot {
         Actor::Faults => faults(&ran.faults, begin),
         _ => actor.to_string(),
     });
-    let heads = heads.collect();
-    Plot { actors: heads, rows, left_out }
+    Plot { actors: heads.collect(), rows, left_out }
 }
 
 /// Merges clients and watches into one column if there are too many.
@@ -176,7 +175,7 @@ mod tests {
     use super::*;
 
     fn moment(at: Micros, actor: Actor, weight: Importance) -> Moment {
-        Moment { at, until: at, actor, weight, text: format!("{weight:?} {at}") }
+        Moment::new(at, actor, weight, format!("{weight:?} {at}"))
     }
 
     fn plot(moments: &[Moment]) -> (Vec<PlotRow>, u64) {

@@ -25,14 +25,17 @@ pub(super) fn changes<'a>(
 ) -> Vec<Change<'a>> {
     let leases: BTreeSet<LeaseId> = operations.iter().flat_map(leases).collect();
     let is_end = |line: &LeaseLine| line.change != LeaseChange::Granted;
-    let lines = history.events.iter().filter_map(|event| match event {
-        Event::Lease(line) => Some(line),
-        _ => None,
-    });
-    lines
+    lines(history)
         .filter(|line| times.contains(&line.time) || (is_end(line) && leases.contains(&line.lease)))
         .map(|applied| Change { applied, proposed: proposal(history, applied) })
         .collect()
+}
+
+pub(super) fn lines(history: &History) -> impl Iterator<Item = &LeaseLine> {
+    history.events.iter().filter_map(|event| match event {
+        Event::Lease(line) => Some(line),
+        _ => None,
+    })
 }
 
 fn leases(operation: &Operation<'_>) -> impl Iterator<Item = LeaseId> + use<> {

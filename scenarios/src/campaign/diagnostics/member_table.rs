@@ -99,14 +99,10 @@ fn rows(history: &History, faults: &[FaultRecord], members: &[Status]) -> Table 
         ("open watches".to_owned(), numbers().map(|member| count(&watches, member)).collect()),
         ("leases".to_owned(), leases(history, members)),
     ];
-    columns.into_iter().filter(|(_, cells)| cells.iter().any(|cell| !cell.is_empty())).fold(
-        Table { columns: Vec::new(), rows: vec![Vec::new(); members.len()] },
-        |mut table, (name, cells): (String, Vec<String>)| {
-            table.columns.push(name);
-            table.rows.iter_mut().zip(cells).for_each(|(row, cell)| row.push(cell));
-            table
-        },
-    )
+    let is_filled = |(_, cells): &(String, Vec<String>)| cells.iter().any(|cell| !cell.is_empty());
+    let (columns, cells): (Vec<_>, Vec<_>) = columns.into_iter().filter(is_filled).unzip();
+    let row = |at: usize| cells.iter().map(|column| column[at].clone()).collect();
+    Table { columns, rows: (0..members.len()).map(row).collect() }
 }
 
 /// Reported values that [`Status`] does not contain.
@@ -216,14 +212,7 @@ fn count(watches: &BTreeMap<WatchId, MemberId>, member: MemberId) -> String {
 
 /// The number of leases on each member, according to its applied entries. Empty if the log contains no leases.
 fn leases(history: &History, members: &[Status]) -> Vec<String> {
-    let lines: Vec<_> = history
-        .events
-        .iter()
-        .filter_map(|event| match event {
-            Event::Lease(line) => Some(line),
-            _ => None,
-        })
-        .collect();
+    let lines: Vec<_> = super::leases::lines(history).collect();
     let count = |status: &Status| {
         let mut leases: BTreeSet<LeaseId> = BTreeSet::new();
         for line in lines.iter().filter(|line| line.index <= status.applied) {

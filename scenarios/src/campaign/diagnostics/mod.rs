@@ -63,7 +63,7 @@ fn sections(ran: &Ran, judged: &Judged) -> Vec<Section> {
 mod tests {
     use std::time::Duration;
 
-    use jepsen_like::history::{Event, LeaseChange, Outcome, Request};
+    use jepsen_like::history::{LeaseChange, Outcome, Request};
 
     use super::*;
     use crate::run::{Options, judge, simulate};
@@ -74,6 +74,11 @@ mod tests {
         let ran = simulate(&plan, 7, &Options::default());
         let judged = judge(&plan, &ran);
         (plan, ran, judged)
+    }
+
+    fn column<'a>(table: &'a reports::Table, name: &str) -> Vec<&'a str> {
+        let column = table.columns.iter().position(|column| column == name).expect(name);
+        table.rows.iter().map(|row| row[column].as_str()).collect()
     }
 
     #[test]
@@ -106,9 +111,7 @@ mod tests {
 
         assert_eq!(diagnostics.members.rows.len(), 3);
         for name in ["role", "vote", "last log"] {
-            let column = diagnostics.members.columns.iter().position(|column| column == name);
-            let column = column.unwrap_or_else(|| panic!("no {name}"));
-            assert!(diagnostics.members.rows.iter().all(|row| !row[column].is_empty()), "{name}");
+            assert!(!column(&diagnostics.members, name).contains(&""), "{name}");
         }
     }
 
@@ -138,10 +141,7 @@ mod tests {
     #[test]
     fn the_table_shows_which_leader_proposed_the_end_of_a_lease() {
         let (plan, ran, judged) = run("clients 1\nholders 4\nduration 8s");
-        let expiry = ran.history.events.iter().find_map(|event| match event {
-            Event::Lease(line) if line.change == LeaseChange::Expired => Some(line),
-            _ => None,
-        });
+        let expiry = leases::lines(&ran.history).find(|line| line.change == LeaseChange::Expired);
         let expiry = expiry.expect("a lease expired");
         let judged = Judged { times: vec![expiry.time], ..judged };
         let plot = tell(&plan, &ran, &judged, &fault_assumptions::ledger(&plan, &ran)).plot;
@@ -172,13 +172,8 @@ mod tests {
         assert!(diagnostics.sections.iter().any(|section| section.title == "Forwarded requests"));
         let then = diagnostics.members_then.expect("the run went on");
         assert_eq!(then.at_us, when.noticed_us);
-        let roles = |table: &reports::Table| {
-            let column = table.columns.iter().position(|column| column == "role");
-            let column = column.expect("members have roles");
-            table.rows.iter().map(|row| row[column].clone()).collect::<Vec<_>>()
-        };
-        assert_eq!(roles(&then.table), ["down"; 3]);
-        assert!(roles(&diagnostics.members).contains(&"leader".to_owned()));
+        assert_eq!(column(&then.table, "role"), ["down"; 3]);
+        assert!(column(&diagnostics.members, "role").contains(&"leader"));
 
         let found = diagnostics.plot.actors.iter().position(|actor| actor == "found");
         let found = found.expect("it has a column");

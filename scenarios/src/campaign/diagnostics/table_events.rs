@@ -93,6 +93,11 @@ pub(super) struct Moment {
 }
 
 impl Moment {
+    /// An event without a lasting effect.
+    pub(super) fn new(at: Micros, actor: Actor, weight: Importance, text: String) -> Self {
+        Self { at, until: at, actor, weight, text }
+    }
+
     pub(super) fn is_witness(&self) -> bool {
         self.weight == Importance::Witness
     }
@@ -132,11 +137,6 @@ impl Evidence {
         let operations = operations.iter().map(|operation| operation.op).collect();
         Self { operations, times, watches, streams }
     }
-
-    /// Returns [`Importance::Witness`] if `at` is the timestamp of a piece of evidence, otherwise `else_weight`.
-    fn weight(&self, at: Micros, else_weight: Importance) -> Importance {
-        if self.times.contains(&at) { Importance::Witness } else { else_weight }
-    }
 }
 
 /// Returns all candidates for the rows of the table, unsorted.
@@ -171,8 +171,8 @@ pub(super) fn of(ran: &Ran, judged: &Judged) -> Vec<Moment> {
         };
         if let Some((actor, weight, text)) = told {
             let at = event.time();
-            let weight = evidence.weight(at, weight);
-            moments.push(Moment { at, until: at, actor, weight, text: clip(&text) });
+            let weight = if evidence.times.contains(&at) { Importance::Witness } else { weight };
+            moments.push(Moment::new(at, actor, weight, clip(&text)));
         }
     }
     leads.values().for_each(|place: &usize| moments[*place].until = end);
@@ -203,8 +203,7 @@ fn of_operation(
     roles: &Roles,
 ) -> impl Iterator<Item = Moment> + use<> {
     let Operation { op, client, member, call, end, request, outcome } = operation;
-    let moment =
-        |at, text: String| Moment { at, until: at, actor: Actor::Client(*client), weight, text };
+    let moment = |at, text| Moment::new(at, Actor::Client(*client), weight, text);
     let answer = match outcome {
         Outcome::Ok(response) => descriptions::answer(response),
         Outcome::Fail(refusal) => format!("refused: {:?} {}", refusal.kind, refusal.text),
@@ -227,8 +226,7 @@ fn of_lease(change: &leases::Change<'_>) -> impl Iterator<Item = Moment> + use<>
         LeaseChange::Revoked => "revoked",
         LeaseChange::Expired => "expired",
     };
-    let moment =
-        |at, actor, text| Moment { at, until: at, actor, weight: Importance::Witness, text };
+    let moment = |at, actor, text| Moment::new(at, actor, Importance::Witness, text);
     let applied = moment(time, Actor::Log, format!("entry {index}: lease {lease} {how}"));
     let proposed = change.proposed.map(|(member, at)| {
         let text = format!("proposes entry {index}: lease {lease} {how}");
@@ -242,28 +240,19 @@ fn of_fault(fault: &FaultRecord, run_end: Micros) -> impl Iterator<Item = Moment
     let label = format!("{who}{}", clip(&descriptions::fault(fault)));
     let from = micros(fault.from);
     let to = fault.to.map(micros);
-    let moment = |at, until, text| Moment {
-        at,
-        until,
-        actor: Actor::Faults,
-        weight: Importance::Turn,
-        text,
-    };
+    let moment = |at, text| Moment::new(at, Actor::Faults, Importance::Turn, text);
     // A kill or power loss gets no end event, because the member's own `Started` event already shows the restart.
     let over = to.filter(|to| fault.ended().is_none() && *to > from);
     let begins = if over.is_some() { format!("begin: {label}") } else { label.clone() };
-    let begin = moment(from, to.unwrap_or(run_end), begins);
-    let end = over.map(|to| moment(to, to, format!("end: {label}")));
+    let begin = Moment { until: to.unwrap_or(run_end), ..moment(from, begins) };
+    let end = over.map(|to| moment(to, format!("end: {label}")));
     std::iter::once(begin).chain(end)
 }
 
 /// Returns the events for a finding that refers to no client operation: when the problem began, and when it was
 /// noticed.
 fn of_finding(finding: &Finding) -> impl Iterator<Item = Moment> {
-    let moment = |at, text: String| {
-        let text = clip(&text);
-        Moment { at, until: at, actor: Actor::Run, weight: Importance::Witness, text }
-    };
+    let moment = |at, text: String| Moment::new(at, Actor::Run, Importance::Witness, clip(&text));
     let checker = &finding.checker;
     let moments = finding.when.map(|When { began_us, noticed_us }| {
         let noticed = moment(noticed_us, format!("{checker}: {}", finding.message));
@@ -348,14 +337,12 @@ fn of_event(event: &Event, evidence: &Evidence) -> Option<(Actor, Importance, St
         }
         Event::Applied(applied) => {
             let (index, revision) = (applied.index, applied.revision);
-            let text = format!("applies {index}: revision {revision}");
-            match applied.op.filter(|op| evidence.operations.contains(op)) {
-                Some(op) => {
-                    let text = format!("{text} (operation {op})");
-                    (Actor::Member(applied.member), Importance::Detail, text)
-                }
-                None => (Actor::Member(applied.member), Importance::Tick, text),
-            }
+            let (weight, op) = match applied.op.filter(|op| evidence.operations.contains(op)) {
+                Some(op) => (Importance::Detail, format!(" (operation {op})")),
+                None => (Importance::Tick, String::new()),
+            };
+            let text = format!("applies {index}: revision {revision}{op}");
+            (Actor::Member(applied.member), weight, text)
         }
         Event::CompactedAt { member, revision, .. } => {
             (Actor::Member(*member), Importance::Detail, format!("compacts up to {revision}"))
@@ -389,11 +376,8 @@ mod tests {
     #[test]
     fn distance_is_measured_to_the_nearest_anchor() {
         let moment = |at, until| Moment {
-            at,
             until,
-            actor: Actor::Faults,
-            weight: Importance::Turn,
-            text: String::new(),
+            ..Moment::new(at, Actor::Faults, Importance::Turn, String::new())
         };
         let anchors = [100, 200];
         assert_eq!(moment(90, 90).distance(&anchors), 10);
@@ -410,8 +394,7 @@ mod tests {
             let fact = Fact::Role { role, term: time };
             let event = Event::Observed(Observation { time, member: 2, fact });
             lead(&mut leads, &event, &mut moments);
-            let (actor, weight) = (Actor::Member(2), Importance::Turn);
-            moments.push(Moment { at: time, until: time, actor, weight, text: String::new() });
+            moments.push(Moment::new(time, Actor::Member(2), Importance::Turn, String::new()));
         }
         assert_eq!(moments.iter().map(|moment| moment.until).collect::<Vec<_>>(), [5, 5, 9]);
         assert_eq!(leads, [(2, 2)].into());

@@ -20,7 +20,7 @@ const NAME_LETTERS_MAX: usize = 21;
 pub(super) fn of(ran: &Ran, judged: &Judged, end_us: u64) -> (Vec<Lane>, Vec<String>) {
     let mut lanes: Vec<Lane> = finding_lane(&judged.findings).into_iter().collect();
     lanes.extend(fault_lanes(&ran.faults, end_us));
-    lanes.extend(member_lanes(ran.members.len(), ran, end_us));
+    lanes.extend((1..=ran.members.len()).map(|member| member_lane(member, ran, end_us)));
     let (clients, more_clients) = few(client_lanes(ran, judged), CLIENT_LANES_MAX);
     let (watches, more_watches) = few(watch_lanes(ran, judged, end_us), WATCH_LANES_MAX);
     lanes.extend(clients.into_iter().chain(watches));
@@ -33,40 +33,28 @@ pub(super) fn of(ran: &Ran, judged: &Judged, end_us: u64) -> (Vec<Lane>, Vec<Str
 
 /// A lane that shows when each finding began and when it was noticed. `None` if no finding has a time.
 fn finding_lane(findings: &[Finding]) -> Option<Lane> {
-    let timed = || findings.iter().filter_map(|finding| Some((finding, finding.when?)));
-    let title = |finding: &Finding| clip(&format!("{}: {}", finding.checker, finding.message));
-    let bar = |(finding, when): (&Finding, When)| Bar {
-        from_us: when.began_us,
-        to_us: Some(when.noticed_us),
-        tone: Tone::Witness,
-        label: finding.checker.clone(),
-        title: title(finding),
-    };
-    let mark = |(finding, when): (&Finding, When)| Mark {
-        at_us: when.noticed_us,
-        tone: Tone::Witness,
-        title: title(finding),
-    };
-    let bars: Vec<Bar> =
-        timed().filter(|(_, when)| when.began_us < when.noticed_us).map(bar).collect();
-    let marks: Vec<Mark> = timed().map(mark).collect();
+    let (mut bars, mut marks) = (Vec::new(), Vec::new());
+    for Finding { checker, message, when, .. } in findings {
+        let Some(When { began_us, noticed_us }) = *when else { continue };
+        let (tone, title) = (Tone::Witness, clip(&format!("{checker}: {message}")));
+        if began_us < noticed_us {
+            let (label, title) = (checker.clone(), title.clone());
+            bars.push(Bar { from_us: began_us, to_us: Some(noticed_us), tone, label, title });
+        }
+        marks.push(Mark { at_us: noticed_us, tone, title });
+    }
     let lane = Lane { group: LaneGroup::Finding, name: "found".to_owned(), bars, marks };
     (!lane.marks.is_empty()).then_some(lane)
 }
 
-fn fault_lanes(faults: &[FaultRecord], end_us: u64) -> Vec<Lane> {
-    [(Place::Network, "network"), (Place::Disk, "disk"), (Place::Process, "process")]
-        .into_iter()
-        .filter_map(|(place, name)| {
-            let here: Vec<&FaultRecord> =
-                faults.iter().filter(|fault| fault.place == place).collect();
-            if here.is_empty() {
-                return None;
-            }
-            let bars = here.iter().map(|fault| fault_bar(fault, end_us)).collect();
-            Some(Lane { group: LaneGroup::Fault, name: name.to_owned(), bars, marks: Vec::new() })
-        })
-        .collect()
+fn fault_lanes(faults: &[FaultRecord], end_us: u64) -> impl Iterator<Item = Lane> {
+    let places = [(Place::Network, "network"), (Place::Disk, "disk"), (Place::Process, "process")];
+    let lanes = places.map(|(place, name)| {
+        let here = faults.iter().filter(|fault| fault.place == place);
+        let bars = here.map(|fault| fault_bar(fault, end_us)).collect();
+        Lane { group: LaneGroup::Fault, name: name.to_owned(), bars, marks: Vec::new() }
+    });
+    lanes.into_iter().filter(|lane| !lane.bars.is_empty())
 }
 
 fn fault_bar(fault: &FaultRecord, end_us: u64) -> Bar {
@@ -76,10 +64,6 @@ fn fault_bar(fault: &FaultRecord, end_us: u64) -> Bar {
     let title =
         format!("{label}, {} s to {} s", reports::seconds(from_us), reports::seconds(to_us));
     Bar { from_us, to_us: Some(to_us), tone: Tone::Fault, label, title }
-}
-
-fn member_lanes(members: usize, ran: &Ran, end_us: u64) -> Vec<Lane> {
-    (1..=members).map(|member| member_lane(member, ran, end_us)).collect()
 }
 
 /// Builds a lane with the Raft roles that the member reported. Downtimes and pauses are drawn over the roles.
@@ -141,31 +125,20 @@ fn role_bar(role: Role, term: u64, from_us: u64) -> Bar {
 /// would be too many, because a client is replaced by a new one after each unknown outcome.
 fn client_lanes(ran: &Ran, judged: &Judged) -> Vec<Lane> {
     let witnesses: BTreeSet<u64> = judged.witnesses.iter().copied().collect();
-    let operations = ran.history.operations();
-    let places = places(&operations.list);
-    let count = places.values().map(|place| place + 1).max().unwrap_or(0);
-    let mut lanes: Vec<(BTreeSet<ClientId>, Lane)> = (0..count)
-        .map(|_| {
-            let (group, name) = (LaneGroup::Client, String::new());
-            (BTreeSet::new(), Lane { group, name, bars: Vec::new(), marks: Vec::new() })
-        })
-        .collect();
-    for operation in &operations.list {
-        let (clients, lane) = &mut lanes[places[&operation.client]];
-        clients.insert(operation.client);
-        lane.bars.push(operation_bar(operation, witnesses.contains(&operation.op)));
+    let is_witness = |operation: &Operation<'_>| witnesses.contains(&operation.op);
+    let operations = ran.history.operations().list;
+    let places = places(&operations);
+    let mut lanes: BTreeMap<usize, Vec<Operation<'_>>> = BTreeMap::new();
+    for operation in operations {
+        lanes.entry(places[&operation.client]).or_default().push(operation);
     }
-    let witness: BTreeSet<ClientId> = operations
-        .list
-        .iter()
-        .filter(|operation| witnesses.contains(&operation.op))
-        .map(|operation| operation.client)
-        .collect();
-    let named = |(clients, lane): (BTreeSet<ClientId>, Lane)| {
-        let name = names(&clients, &witness);
-        Lane { name, ..lane }
+    let lane = |operations: Vec<Operation<'_>>| {
+        let clients = operations.iter().map(|it| it.client).collect();
+        let involved = operations.iter().filter(|it| is_witness(it)).map(|it| it.client).collect();
+        let bars = operations.iter().map(|it| operation_bar(it, is_witness(it))).collect();
+        Lane { group: LaneGroup::Client, name: names(&clients, &involved), bars, marks: Vec::new() }
     };
-    lanes.into_iter().map(named).collect()
+    lanes.into_values().map(lane).collect()
 }
 
 /// The lane of each client. A client occupies its lane from its first call to the end of its last operation.
@@ -208,22 +181,17 @@ fn names(clients: &BTreeSet<ClientId>, witnesses: &BTreeSet<ClientId>) -> String
 
 /// Keeps at most `lanes_max` lanes, preferring lanes that show evidence of the violation. Also returns the number of
 /// omitted lanes.
-fn few(mut lanes: Vec<Lane>, lanes_max: usize) -> (Vec<Lane>, usize) {
+fn few(lanes: Vec<Lane>, lanes_max: usize) -> (Vec<Lane>, usize) {
     let bears_witness = |lane: &Lane| {
         lane.bars.iter().any(|bar| bar.tone == Tone::Witness)
             || lane.marks.iter().any(|mark| mark.tone == Tone::Witness)
     };
-    let mut order: Vec<usize> = (0..lanes.len()).collect();
-    order.sort_by_key(|place| !bears_witness(&lanes[*place]));
-    let kept: BTreeSet<usize> = order.into_iter().take(lanes_max).collect();
-    let all = lanes.len();
-    let mut place = 0;
-    lanes.retain(|_| {
-        place += 1;
-        kept.contains(&(place - 1))
-    });
-    let more = all - lanes.len();
-    (lanes, more)
+    let more = lanes.len().saturating_sub(lanes_max);
+    let mut lanes: Vec<(usize, Lane)> = lanes.into_iter().enumerate().collect();
+    lanes.sort_by_key(|(_, lane)| !bears_witness(lane));
+    lanes.truncate(lanes_max);
+    lanes.sort_by_key(|(place, _)| *place);
+    (lanes.into_iter().map(|(_, lane)| lane).collect(), more)
 }
 
 fn operation_bar(operation: &Operation<'_>, is_witness: bool) -> Bar {
@@ -257,14 +225,12 @@ fn watch_lanes(ran: &Ran, judged: &Judged, end_us: u64) -> Vec<Lane> {
             bars: Vec::new(),
             marks: Vec::new(),
         });
-        let mut tone = match &line.record {
+        let tone = match &line.record {
+            _ if judged.times.contains(&line.time) => Tone::Witness,
             WatchRecord::Events { .. } => Tone::Event,
             WatchRecord::Canceled { .. } | WatchRecord::Broken { .. } => Tone::Refused,
             _ => Tone::Quiet,
         };
-        if judged.times.contains(&line.time) {
-            tone = Tone::Witness;
-        }
         let title = format!("member {}: {}", line.member, clip(&record(&line.record)));
         lane.marks.push(Mark { at_us: line.time.min(end_us), tone, title });
     }
