@@ -1,11 +1,13 @@
 //! Defines the command line of `cargo sim`. The doc comments are its help texts.
 
+use std::ops::Range;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
 use reports::Shard;
 
-use super::values::{Moment, RunName, SeedRange, TimeLimit};
+use super::values::{RunName, moment, seed_range, time_limit};
 
 /// Simulates detcd clusters under faults and checks the results.
 ///
@@ -55,10 +57,19 @@ impl From<OneRun> for RunName {
 }
 
 #[derive(Debug, Args)]
+pub(super) struct Search {
+    #[command(flatten)]
+    pub(super) run: OneRun,
+    /// Time limit for the search.
+    #[arg(long, default_value = "50s", value_parser = time_limit)]
+    pub(super) budget: Duration,
+}
+
+#[derive(Debug, Args)]
 pub(super) struct Check {
     /// Time limit. Scripts that do not fit are skipped and listed.
-    #[arg(long, default_value = "120s")]
-    pub(super) budget: TimeLimit,
+    #[arg(long, default_value = "120s", value_parser = time_limit)]
+    pub(super) budget: Duration,
     /// Run every built-in script, even after the time limit.
     #[arg(long)]
     pub(super) all_scripts: bool,
@@ -79,10 +90,7 @@ pub(super) enum Command {
     /// Measures the costs of fixed tasks, and prints the new content of benches/budgets/budgets.txt.
     Budgets,
     /// Prints a scenario as a script.
-    Show {
-        #[command(flatten)]
-        run: OneRun,
-    },
+    Show(OneRun),
     /// Runs one seed of one scenario.
     Run {
         #[command(flatten)]
@@ -93,26 +101,14 @@ pub(super) enum Command {
         verbose: u8,
     },
     /// Reduces a failing run to a small script with the same finding.
-    Shrink {
-        #[command(flatten)]
-        run: OneRun,
-        /// Time limit for the search.
-        #[arg(long, default_value = "50s")]
-        budget: TimeLimit,
-    },
+    Shrink(Search),
     /// Finds the moment at which a failure became inevitable, and shows the events then.
-    Cause {
-        #[command(flatten)]
-        run: OneRun,
-        /// Time limit for the search.
-        #[arg(long, default_value = "50s")]
-        budget: TimeLimit,
-    },
+    Cause(Search),
     /// Runs scripted scenarios.
     Scripted {
         /// Seed range FIRST..END; END is excluded.
-        #[arg(long)]
-        seeds: Option<SeedRange>,
+        #[arg(long, value_parser = seed_range)]
+        seeds: Option<Range<u64>>,
         /// Stop at the first violation.
         #[arg(long)]
         stop_at_first: bool,
@@ -122,8 +118,8 @@ pub(super) enum Command {
     /// Runs random scenarios.
     Swarm {
         /// Seed range FIRST..END; END is excluded.
-        #[arg(long, default_value = "0..50")]
-        seeds: SeedRange,
+        #[arg(long, default_value = "0..50", value_parser = seed_range)]
+        seeds: Range<u64>,
         /// Stop at the first violation.
         #[arg(long)]
         stop_at_first: bool,
@@ -133,8 +129,8 @@ pub(super) enum Command {
     /// Runs random scenarios until the time limit or a signal, and prints failures immediately.
     Soak {
         /// The time limit, such as 8h [default: none].
-        #[arg(long = "for", value_name = "TIME")]
-        time: Option<TimeLimit>,
+        #[arg(long = "for", value_name = "TIME", value_parser = time_limit)]
+        time: Option<Duration>,
         /// The first seed, or a string to hash into one, such as a commit ID [default: the current commit].
         #[arg(long, value_name = "REV")]
         base_seed: Option<String>,
@@ -142,8 +138,8 @@ pub(super) enum Command {
     /// Runs the swarm until the first failure or the time limit.
     Explore {
         /// The time limit. The current round of runs still ends.
-        #[arg(long = "for", value_name = "TIME", default_value = "10m")]
-        time: TimeLimit,
+        #[arg(long = "for", value_name = "TIME", default_value = "10m", value_parser = time_limit)]
+        time: Duration,
         /// The first seed, or a string to hash into one, such as a commit ID [default: the current commit].
         #[arg(long, value_name = "REV")]
         base_seed: Option<String>,
@@ -173,8 +169,8 @@ pub(super) enum Command {
         #[arg(long, value_name = "N", default_value_t = 2, value_parser = clap::value_parser!(u32).range(2..=10_000))]
         times: u32,
         /// Seed range FIRST..END; END is excluded.
-        #[arg(long, default_value = "0..10")]
-        seeds: SeedRange,
+        #[arg(long, default_value = "0..10", value_parser = seed_range)]
+        seeds: Range<u64>,
         /// The scenarios; NAME:SEED runs only that seed [default: swarm].
         names: Vec<String>,
     },
@@ -191,17 +187,14 @@ pub(super) enum Command {
         /// number is a `swarm` seed.
         run: RunName,
         /// The simulated time since the start of the script.
-        #[arg(long, value_name = "TIME")]
-        at: Moment,
+        #[arg(long, value_name = "TIME", value_parser = moment)]
+        at: Duration,
         /// Only this member.
         #[arg(long, visible_alias = "node")]
         member: Option<usize>,
     },
     /// Prints the hash of all events of a run.
-    Hash {
-        #[command(flatten)]
-        run: OneRun,
-    },
+    Hash(OneRun),
     /// Plants known bugs (mutants) one at a time and counts the seeds needed to find each.
     ///
     /// Results go to `mutants.md` in the report folder, which is updated after each mutant.

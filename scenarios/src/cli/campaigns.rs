@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use reports::{Campaign, Origin, ResultsWriter, Run, Scenario, Shard, Verdict};
+use reports::{Campaign, Origin, ResultsWriter, Run, Scenario, Shard, Verdict, Written};
 
 use super::CommandError;
 use super::arguments::Common;
@@ -20,7 +20,6 @@ use crate::campaign::{
     self, Batch, Details, DiagnosticsQuota, Listener, Patience, Planner, Progress, Settings, find,
 };
 
-const SCRIPTED: &str = "scripted scenarios";
 /// The default seeds for scripted scenarios.
 const SEEDS: Range<u64> = 0..20;
 /// A run that takes more CPU time than this counts as stuck. The slowest run of an unoptimised build takes about
@@ -35,11 +34,12 @@ pub(super) fn scripted(
     names: &[String],
 ) -> Result<Verdict, CommandError> {
     let seeds = seeds.unwrap_or(SEEDS);
-    let mut settings = if names.is_empty() {
-        settings(common, SCRIPTED, campaign::scripted()?, seeds)
+    let all = if names.is_empty() {
+        campaign::scripted()?.into_iter().map(|it| Batch::all(it, seeds.clone())).collect()
     } else {
-        batches(common, SCRIPTED, named(names, &seeds)?)
+        named(names, &seeds)?
     };
+    let mut settings = batches(common, "scripted scenarios", all);
     settings.stops_at_first = stops_at_first;
     report(common, settings, Screen::new())
 }
@@ -58,7 +58,7 @@ pub(super) fn swarm(
     seeds: Range<u64>,
     stops_at_first: bool,
 ) -> Result<Verdict, CommandError> {
-    let mut settings = settings(common, "swarm", vec![Planner::Swarm], seeds);
+    let mut settings = batches(common, "swarm", vec![Batch::all(Planner::Swarm, seeds)]);
     settings.stops_at_first = stops_at_first;
     report(common, settings, Screen::new())
 }
@@ -79,7 +79,7 @@ pub(super) fn run_single(
 ) -> Result<Campaign, CommandError> {
     let (planner, seed) = (find(&run.scenario)?, run.seed);
     let title = format!("{} seed {seed}", planner.name());
-    let mut settings = settings(common, &title, vec![planner], seed..seed + 1);
+    let mut settings = batches(common, &title, vec![Batch::all(planner, seed..seed + 1)]);
     settings.details.log = filter(verbose).map(str::to_owned);
     settings.details.keeps_passes = true;
     settings.details.histories = Some(common.report_dir.join(RUNS));
@@ -112,12 +112,6 @@ pub(super) fn jobs(common: &Common) -> usize {
         Some(jobs) => usize::from(jobs),
         None => thread::available_parallelism().map_or(1, usize::from),
     }
-}
-
-/// The settings of a campaign that runs the same seeds for every scenario in `planners`.
-fn settings(common: &Common, title: &str, planners: Vec<Planner>, seeds: Range<u64>) -> Settings {
-    let batch = |planner| Batch::all(planner, seeds.clone());
-    batches(common, title, planners.into_iter().map(batch).collect())
 }
 
 pub(super) fn batches(common: &Common, title: &str, batches: Vec<Batch>) -> Settings {
@@ -199,12 +193,14 @@ pub(super) fn conclude(
     keep_few_diagnostics(campaign);
     failures(campaign);
     summary(campaign, times);
-    let written = reports::write(folder, campaign).map_err(|source| {
-        let what = format!("cannot write the report to {}", folder.display());
-        CommandError::File { what, source }
-    })?;
+    let written = write_report(folder, campaign)?;
     say(&format!("{}: report in {}", campaign.verdict, written.index.display()));
     Ok(campaign.verdict)
+}
+
+pub(super) fn write_report(folder: &Path, campaign: &Campaign) -> Result<Written, CommandError> {
+    let what = format!("cannot write the report to {}", folder.display());
+    reports::write(folder, campaign).map_err(|source| CommandError::File { what, source })
 }
 
 /// A listener that saves each result at once and forwards all events to the screen.

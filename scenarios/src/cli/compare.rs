@@ -13,9 +13,9 @@ use crate::campaign::{Batch, Planner, find, for_each};
 use crate::run::{Options, Ran, simulate};
 use sim::trace::Digest;
 
-pub(super) fn hash(name: &str, seed: u64) -> Result<Verdict, CommandError> {
-    let planner = find(name)?;
-    let ran = quietly(&planner, seed, false)?;
+pub(super) fn hash(RunName { scenario, seed }: &RunName) -> Result<Verdict, CommandError> {
+    let planner = find(scenario)?;
+    let ran = quietly(&planner, *seed, false)?;
     say(&format!("{} seed {seed}: {}", planner.name(), ran.digest));
     Ok(Verdict::Pass)
 }
@@ -38,7 +38,7 @@ pub(super) fn determinism(
         .collect();
     let mut differing = 0;
     for ((planner, seed), digests) in runs.iter().zip(digests(common, &runs, times)) {
-        let digests = digests?;
+        let digests: Vec<Digest> = digests.into_iter().collect::<Result<_, _>>()?;
         let first = digests[0];
         match digests.iter().find(|digest| **digest != first) {
             Some(other) => {
@@ -63,19 +63,14 @@ fn digests(
     common: &Common,
     runs: &[(&Planner, u64)],
     times: u32,
-) -> Vec<Result<Vec<Digest>, CommandError>> {
+) -> Vec<Vec<Result<Digest, CommandError>>> {
     let tasks = (0..runs.len()).flat_map(|run| (0..times).map(move |_| run));
-    let mut all: Vec<Result<Vec<Digest>, CommandError>> =
-        runs.iter().map(|_| Ok(Vec::new())).collect();
+    let mut all: Vec<Vec<_>> = runs.iter().map(|_| Vec::new()).collect();
     for_each(
         jobs(common),
         tasks,
         |run| (run, quietly(runs[run].0, runs[run].1, false).map(|ran| ran.digest)),
-        |_, (run, digest)| match (&mut all[run], digest) {
-            (Ok(digests), Ok(digest)) => digests.push(digest),
-            (Err(_), _) => {}
-            (all, Err(trouble)) => *all = Err(trouble),
-        },
+        |_, (run, digest)| all[run].push(digest),
     );
     all
 }

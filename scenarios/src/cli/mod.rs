@@ -27,9 +27,8 @@ use std::process::ExitCode;
 use clap::Parser;
 use reports::{MergeError, Shard, Verdict};
 
-use self::arguments::{Arguments, Command};
+use self::arguments::{Arguments, Command, Search};
 use self::screen::{complain, say};
-use self::values::RunName;
 use crate::campaign;
 use crate::mutants::MutantError;
 use crate::panics::Slot;
@@ -128,8 +127,8 @@ fn usage(error: &clap::Error) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let text = error.to_string();
-    let first: Vec<&str> = text.lines().take_while(|line| !line.trim().is_empty()).collect();
-    complain(&first.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" "));
+    let first: Vec<&str> = text.lines().map(str::trim).take_while(|it| !it.is_empty()).collect();
+    complain(&first.join(" "));
     ExitCode::from(INVALID_INPUT)
 }
 
@@ -145,37 +144,36 @@ fn perform(arguments: Arguments) -> Result<Verdict, CommandError> {
             Ok(Verdict::Pass)
         }
         Some(Command::List) => describe::list(),
-        Some(Command::Show { run }) => describe::show(&run.into()),
+        Some(Command::Show(run)) => describe::show(&run.into()),
         Some(Command::Run { run, verbose }) => campaigns::single(&common, &run.into(), verbose),
-        Some(Command::Shrink { .. } | Command::Cause { .. }) if common.shard != Shard::WHOLE => {
+        Some(Command::Shrink(_) | Command::Cause(_)) if common.shard != Shard::WHOLE => {
             Err(CommandError::ShardOfSingleRun)
         }
-        Some(Command::Shrink { run, budget }) => shrink::shrink(&common, &run.into(), budget.0),
-        Some(Command::Cause { run, budget }) => cause::cause(&common, &run.into(), budget.0),
+        Some(Command::Shrink(Search { run, budget })) => {
+            shrink::shrink(&common, &run.into(), budget)
+        }
+        Some(Command::Cause(Search { run, budget })) => cause::cause(&common, &run.into(), budget),
         Some(Command::Scripted { seeds, stop_at_first, names }) => {
-            campaigns::scripted(&common, seeds.map(Into::into), stop_at_first, &names)
+            campaigns::scripted(&common, seeds, stop_at_first, &names)
         }
         Some(Command::Swarm { seeds, stop_at_first }) => {
-            campaigns::swarm(&common, seeds.into(), stop_at_first)
+            campaigns::swarm(&common, seeds, stop_at_first)
         }
         Some(Command::Check(check)) => timed_campaigns::check(&common, &check),
         Some(Command::Soak { time, base_seed }) => {
-            timed_campaigns::soak(&common, time.map(|time| time.0), base_seed.as_deref())
+            timed_campaigns::soak(&common, time, base_seed.as_deref())
         }
         Some(Command::Explore { time, base_seed }) => {
-            explore::explore(&common, time.0, base_seed.as_deref())
+            explore::explore(&common, time, base_seed.as_deref())
         }
         Some(Command::Merge { files }) => merge::merge(&common, &files),
         Some(Command::Judge { file, of, beginning }) => judge::judge(&file, of.as_ref(), beginning),
         Some(Command::Determinism { times, seeds, names }) => {
-            compare::determinism(&common, seeds.into(), times, &names)
+            compare::determinism(&common, seeds, times, &names)
         }
         Some(Command::Diff { left, right }) => compare::diff(&left, &right),
-        Some(Command::Inspect { run, at, member }) => inspect::inspect(&run, at.0, member),
-        Some(Command::Hash { run }) => {
-            let RunName { scenario, seed } = run.into();
-            compare::hash(&scenario, seed)
-        }
+        Some(Command::Inspect { run, at, member }) => inspect::inspect(&run, at, member),
+        Some(Command::Hash(run)) => compare::hash(&run.into()),
         Some(Command::Mutants(patches)) => {
             let unknown = |name: &str| campaign::find(name).err().map(|error| error.to_string());
             Ok(patches.run(&common.report_dir, unknown)?)

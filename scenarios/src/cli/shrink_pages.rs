@@ -6,6 +6,7 @@ use std::path::Path;
 use reports::{Campaign, Run, Shrunk};
 
 use super::CommandError;
+use super::campaigns::write_report;
 
 /// Adds `shrunk` to a campaign whose pages are in the subfolder for single runs.
 pub(super) fn attach(campaign: &mut Campaign, shrunk: &Shrunk) {
@@ -27,14 +28,9 @@ pub(super) fn update_campaign(
         .find(|run| original.replay == run.replay && original.digest == run.digest);
     let Some(diagnostics) = same.and_then(|run| run.story.as_mut()) else { return Ok(()) };
     diagnostics.shrunk = Some(shrunk.clone());
-    write(folder, &campaign)
+    write_report(folder, &campaign).map(drop)
 }
 
 fn runs(campaign: &mut Campaign) -> impl Iterator<Item = &mut Run> {
     campaign.scenarios.iter_mut().flat_map(|scenario| &mut scenario.runs)
-}
-
-fn write(folder: &Path, campaign: &Campaign) -> Result<(), CommandError> {
-    let what = format!("cannot write the report to {}", folder.display());
-    reports::write(folder, campaign).map(drop).map_err(|source| CommandError::File { what, source })
 }

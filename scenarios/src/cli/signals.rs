@@ -31,18 +31,14 @@ pub(super) fn flag() -> io::Result<Arc<AtomicBool>> {
 
 async fn listen((mut interrupt, mut terminate): (Signal, Signal), raised: &AtomicBool) {
     loop {
-        let number = next(&mut interrupt, &mut terminate).await;
+        let number = tokio::select! {
+            biased;
+            _ = interrupt.recv() => SignalKind::interrupt().as_raw_value(),
+            _ = terminate.recv() => SignalKind::terminate().as_raw_value(),
+        };
         if raised.swap(true, Ordering::Relaxed) {
             process::exit(BY_SIGNAL + number);
         }
         complain("stopping after the current runs; send the signal again to exit at once");
-    }
-}
-
-async fn next(interrupt: &mut Signal, terminate: &mut Signal) -> i32 {
-    tokio::select! {
-        biased;
-        _ = interrupt.recv() => SignalKind::interrupt().as_raw_value(),
-        _ = terminate.recv() => SignalKind::terminate().as_raw_value(),
     }
 }

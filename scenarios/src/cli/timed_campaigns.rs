@@ -45,7 +45,7 @@ pub(super) fn quick(common: &Common) -> Result<Verdict, CommandError> {
 /// Runs each script with one seed, using up to three quarters of the time budget. Runs random scenarios for the
 /// remaining time.
 pub(super) fn check(common: &Common, check: &Check) -> Result<Verdict, CommandError> {
-    let (start, budget) = (Instant::now(), check.budget.0);
+    let (start, budget) = (Instant::now(), check.budget);
     let first = first_seed(check.base_seed.as_deref());
     let mut all = named(&check.scripts, &(first..first + 1))?;
     let mut built_in = campaign::scripted()?;

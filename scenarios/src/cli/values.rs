@@ -8,46 +8,40 @@ use scenario_language::Span;
 
 use crate::swarm;
 
-/// Seed range `A..B`; `B` is excluded.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct SeedRange(Range<u64>);
-
-impl From<SeedRange> for Range<u64> {
-    fn from(seeds: SeedRange) -> Self {
-        seeds.0
-    }
-}
-
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(super) enum SeedRangeError {
+pub(super) enum ValueError {
     #[error("a range of seeds is written A..B, such as 0..20")]
-    Form,
+    Range,
     #[error("the range is empty: B must be greater than A")]
-    Empty,
+    EmptyRange,
     #[error("there are more than a hundred million seeds in it")]
-    Long,
+    LongRange,
+    #[error("write a run as NAME:SEED, such as swarm:7; a bare number is a seed of `swarm`")]
+    RunName,
+    #[error("write the time in seconds, such as 12.345s")]
+    Moment,
+    #[error("write a positive duration, such as 120s, 10m or 8h")]
+    TimeLimit,
 }
 
 const SEEDS_MAX: u64 = 100_000_000;
 
-impl FromStr for SeedRange {
-    type Err = SeedRangeError;
+fn is_number(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
 
-    fn from_str(text: &str) -> Result<Self, SeedRangeError> {
-        let (from, to) = text.split_once("..").ok_or(SeedRangeError::Form)?;
-        let number = |digits: &str| {
-            let plain = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
-            plain.then(|| digits.parse::<u64>().ok()).flatten().ok_or(SeedRangeError::Form)
-        };
-        let (from, to) = (number(from)?, number(to)?);
-        if from >= to {
-            return Err(SeedRangeError::Empty);
-        }
-        if to - from > SEEDS_MAX {
-            return Err(SeedRangeError::Long);
-        }
-        Ok(Self(from..to))
+/// Parses `A..B`; `B` is excluded.
+pub(super) fn seed_range(text: &str) -> Result<Range<u64>, ValueError> {
+    let (from, to) = text.split_once("..").ok_or(ValueError::Range)?;
+    let number = |digits: &str| digits.parse::<u64>().ok().filter(|_| is_number(digits));
+    let (from, to) = number(from).zip(number(to)).ok_or(ValueError::Range)?;
+    if from >= to {
+        return Err(ValueError::EmptyRange);
     }
+    if to - from > SEEDS_MAX {
+        return Err(ValueError::LongRange);
+    }
+    Ok(from..to)
 }
 
 /// Identifies a run. The forms are `NAME:SEED`, `NAME` (seed 0), and `SEED` (the random scenario `swarm`).
@@ -58,20 +52,19 @@ pub(super) struct RunName {
 }
 
 impl FromStr for RunName {
-    type Err = RunNameError;
+    type Err = ValueError;
 
-    fn from_str(text: &str) -> Result<Self, RunNameError> {
-        let is_seed = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    fn from_str(text: &str) -> Result<Self, ValueError> {
         let (scenario, seed) = match text.rsplit_once(':') {
             Some(both) => both,
-            None if is_seed => (swarm::NAME, text),
+            None if is_number(text) => (swarm::NAME, text),
             None => (text, "0"),
         };
         match seed.parse() {
             Ok(seed) if seed < u64::MAX && !scenario.is_empty() => {
                 Ok(Self { scenario: scenario.to_owned(), seed })
             }
-            _ => Err(RunNameError),
+            _ => Err(ValueError::RunName),
         }
     }
 }
@@ -84,50 +77,21 @@ pub(super) fn name_and_seeds(text: &str, otherwise: &Range<u64>) -> (String, Ran
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("write a run as NAME:SEED, such as swarm:7; a bare number is a seed of `swarm`")]
-pub(super) struct RunNameError;
-
-/// A simulated time since the start of a script, such as 12.345s.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Moment(pub(super) Duration);
-
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("write the time in seconds, such as 12.345s")]
-pub(super) struct MomentError;
-
-impl FromStr for Moment {
-    type Err = MomentError;
-
-    fn from_str(text: &str) -> Result<Self, MomentError> {
-        let digits = text.strip_suffix('s').ok_or(MomentError)?;
-        let (whole, part) = digits.split_once('.').unwrap_or((digits, "0"));
-        let seconds = Span::parse(&format!("{whole}s"), &["s"]);
-        let nanos = Span::parse(&format!("{part:0<9}ns"), &["ns"]);
-        match seconds.zip(nanos) {
-            Some((seconds, nanos)) if (1..=9).contains(&part.len()) => Ok(Self(seconds + nanos)),
-            _ => Err(MomentError),
-        }
+/// Parses a simulated time since the start of a script, such as 12.345s.
+pub(super) fn moment(text: &str) -> Result<Duration, ValueError> {
+    let digits = text.strip_suffix('s').ok_or(ValueError::Moment)?;
+    let (whole, part) = digits.split_once('.').unwrap_or((digits, "0"));
+    let seconds = Span::parse(&format!("{whole}s"), &["s"]);
+    let nanos = Span::parse(&format!("{part:0<9}ns"), &["ns"]);
+    match seconds.zip(nanos) {
+        Some((seconds, nanos)) if (1..=9).contains(&part.len()) => Ok(seconds + nanos),
+        _ => Err(ValueError::Moment),
     }
 }
 
-/// A time limit, such as 120s, 10m or 8h.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct TimeLimit(pub(super) Duration);
-
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("write a positive duration, such as 120s, 10m or 8h")]
-pub(super) struct TimeLimitError;
-
-impl FromStr for TimeLimit {
-    type Err = TimeLimitError;
-
-    fn from_str(text: &str) -> Result<Self, TimeLimitError> {
-        Span::parse(text, &["s", "m", "h"])
-            .filter(|time| !time.is_zero())
-            .map(Self)
-            .ok_or(TimeLimitError)
-    }
+/// Parses a time limit, such as 120s, 10m or 8h.
+pub(super) fn time_limit(text: &str) -> Result<Duration, ValueError> {
+    Span::parse(text, &["s", "m", "h"]).filter(|time| !time.is_zero()).ok_or(ValueError::TimeLimit)
 }
 
 #[cfg(test)]
@@ -136,12 +100,12 @@ mod tests {
 
     #[test]
     fn a_moment_is_exact_to_the_nanosecond() {
-        let nanos = |text: &str| text.parse::<Moment>().map(|moment| moment.0.as_nanos());
+        let nanos = |text: &str| moment(text).map(|moment| moment.as_nanos());
         assert_eq!(nanos("12.345s"), Ok(12_345_000_000));
         assert_eq!(nanos("0.000000001s"), Ok(1));
         assert_eq!(nanos("7s"), Ok(7_000_000_000));
         for text in ["", "s", "7", "7m", ".5s", "5.s", "-1s", "1e3s", "0.0000000001s", "1.2.3s"] {
-            assert_eq!(nanos(text), Err(MomentError), "{text}");
+            assert_eq!(nanos(text), Err(ValueError::Moment), "{text}");
         }
     }
 
@@ -153,37 +117,37 @@ mod tests {
         assert_eq!(run("7"), Ok(("swarm".to_owned(), 7)));
         assert_eq!(run("a:b/c.txt:3"), Ok(("a:b/c.txt".to_owned(), 3)));
         for text in ["", ":", ":7", "swarm:", "swarm:x", "swarm:-1", "99999999999999999999"] {
-            assert_eq!(run(text), Err(RunNameError), "{text}");
+            assert_eq!(run(text), Err(ValueError::RunName), "{text}");
         }
     }
 
     #[test]
     fn a_budget_has_a_unit() {
         for (text, seconds) in [("1s", 1), ("120s", 120), ("10m", 600), ("8h", 28_800)] {
-            assert_eq!(text.parse(), Ok(TimeLimit(Duration::from_secs(seconds))), "{text}");
+            assert_eq!(time_limit(text), Ok(Duration::from_secs(seconds)), "{text}");
         }
         for text in ["", "5", "s", "0s", "-1s", "+1s", "1.5s", "1d", "1 s", "99999999999s"] {
-            assert_eq!(text.parse::<TimeLimit>(), Err(TimeLimitError), "{text}");
+            assert_eq!(time_limit(text), Err(ValueError::TimeLimit), "{text}");
         }
     }
 
     #[test]
     fn seeds_are_a_range_without_its_end() {
-        assert_eq!("3..5".parse(), Ok(SeedRange(3..5)));
+        assert_eq!(seed_range("3..5"), Ok(3..5));
         for (text, error) in [
-            ("", SeedRangeError::Form),
-            ("5", SeedRangeError::Form),
-            ("1..", SeedRangeError::Form),
-            ("..5", SeedRangeError::Form),
-            ("a..b", SeedRangeError::Form),
-            ("+1..5", SeedRangeError::Form),
-            ("1..=5", SeedRangeError::Form),
-            ("1..99999999999999999999", SeedRangeError::Form),
-            ("5..5", SeedRangeError::Empty),
-            ("6..5", SeedRangeError::Empty),
-            ("0..18446744073709551615", SeedRangeError::Long),
+            ("", ValueError::Range),
+            ("5", ValueError::Range),
+            ("1..", ValueError::Range),
+            ("..5", ValueError::Range),
+            ("a..b", ValueError::Range),
+            ("+1..5", ValueError::Range),
+            ("1..=5", ValueError::Range),
+            ("1..99999999999999999999", ValueError::Range),
+            ("5..5", ValueError::EmptyRange),
+            ("6..5", ValueError::EmptyRange),
+            ("0..18446744073709551615", ValueError::LongRange),
         ] {
-            assert_eq!(text.parse::<SeedRange>(), Err(error), "{text}");
+            assert_eq!(seed_range(text), Err(error), "{text}");
         }
     }
 }
