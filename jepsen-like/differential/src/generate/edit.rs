@@ -47,7 +47,7 @@ pub(super) fn prepare(command: Command, dice: &mut Dice) -> Command {
                 }
                 message.set_field_by_name("memberID", Value::U64(*dice.pick(&[0, 1, MEMBER])));
             }
-            // Progress notifications have this id.
+            // The comparison would mistake this watcher's responses for progress notifications.
             "WatchCreateRequest"
                 if message
                     .get_field_by_name("watch_id")

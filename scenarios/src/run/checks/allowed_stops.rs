@@ -137,6 +137,7 @@ mod tests {
         excuses.add(1, at(5), Some(at(10)));
         assert!(excuses.take(1, at(17), &pauses));
         assert!(excuses.applies_after(1, at(17), &pauses));
+        assert!(!excuses.applies_after(1, at(18), &pauses));
         assert!(!excuses.take(1, at(18), &pauses));
         assert!(!excuses.take(1, at(50), &pauses));
     }
