@@ -51,7 +51,7 @@ impl Accidents {
     }
 
     /// Whether any member shows a CORRUPT alarm whose text `is_meant` accepts.
-    pub(super) async fn shows_alarm(&self, is_meant: fn(&str) -> bool) -> bool {
+    pub(super) async fn shows_alarm(&self, is_meant: impl Fn(&str) -> bool) -> bool {
         for member in self.members.all() {
             if self.alarms(member).await.iter().flatten().any(|it| is_meant(it)) {
                 return true;

@@ -92,13 +92,8 @@ impl Accidents {
     /// A changed value is left to the operator if no repair may replace it, or if the members cannot tell it from the
     /// true one. An alarm must then say so, or an error of each `missing` member after `since`.
     async fn waits_for_operator(&self, plan: &Plan, missing: &[&usize], since: Duration) -> bool {
-        // As in etcd, the alarm for the whole cluster outlasts the value that has caused it.
         let was_changed = !self.ledger.lock().changed_values.is_empty();
-        let names_no_member = |alarm: &str| !alarm.contains("memberID");
-        if was_changed
-            && !plan.cluster.corruption_checks.is_zero()
-            && self.shows_alarm(names_no_member).await
-        {
+        if was_changed && self.has_lasting_alarm(plan).await {
             return true;
         }
         let has_wrong_values = self.members.all().any(|it| !self.ledger.lock().has_true_values(it));
@@ -116,6 +111,21 @@ impl Accidents {
         has_wrong_values
             && (is_undecidable || !may_repair)
             && (are_stopped || self.shows_alarm(|_| true).await)
+    }
+
+    /// As in etcd, an alarm outlasts the value that has caused it, unless the blamed member can show that its data is
+    /// right. The whole cluster cannot, and neither can a member that has lost its data and does not repair itself.
+    async fn has_lasting_alarm(&self, plan: &Plan) -> bool {
+        let names_no_member = |alarm: &str| !alarm.contains("memberID");
+        let is_lost = |member: &usize| {
+            !plan.cluster.self_repair && !self.ledger.lock().volumes.is_whole(*member)
+        };
+        let lost =
+            Vec::from_iter(self.members.all().filter(is_lost).filter_map(|it| self.members.id(it)));
+        let names_lost =
+            |alarm: &str| lost.iter().any(|id| alarm.contains(&format!("memberID:{id} ")));
+        (!plan.cluster.corruption_checks.is_zero() && self.shows_alarm(names_no_member).await)
+            || (self.shows_alarm(names_lost).await && !self.shows_alarm(|it| !names_lost(it)).await)
     }
 
     /// Whether the member is down or starting, and its initial check has failed after `since`.
