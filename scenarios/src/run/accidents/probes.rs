@@ -51,7 +51,7 @@ impl Accidents {
     }
 
     /// Whether any member shows a CORRUPT alarm whose text `is_meant` accepts.
-    pub(super) async fn shows_alarm(&self, is_meant: impl Fn(&str) -> bool) -> bool {
+    pub(super) async fn shows_alarm(&self, is_meant: fn(&str) -> bool) -> bool {
         for member in self.members.all() {
             if self.alarms(member).await.iter().flatten().any(|it| is_meant(it)) {
                 return true;
@@ -61,7 +61,7 @@ impl Accidents {
     }
 
     /// The texts of the CORRUPT alarms; `None` if the member does not answer.
-    async fn alarms(&self, member: usize) -> Option<Vec<String>> {
+    pub(super) async fn alarms(&self, member: usize) -> Option<Vec<String>> {
         let status = self.status(&self.client.api(member, PATIENCE).await.ok()?).await?;
         Some(status.errors.into_iter().filter(|error| error.contains("CORRUPT")).collect())
     }

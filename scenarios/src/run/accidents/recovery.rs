@@ -9,6 +9,7 @@ use jepsen_like::workload::everything;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
+use super::volumes::Cause;
 use super::{Accidents, POLL};
 use crate::plan::Plan;
 use crate::run::checks::findings::seconds;
@@ -92,8 +93,13 @@ impl Accidents {
     /// A changed value is left to the operator if no repair may replace it, or if the members cannot tell it from the
     /// true one. An alarm must then say so, or an error of each `missing` member after `since`.
     async fn waits_for_operator(&self, plan: &Plan, missing: &[&usize], since: Duration) -> bool {
+        // As in etcd, the alarm for the whole cluster outlasts the value that has caused it.
         let was_changed = !self.ledger.lock().changed_values.is_empty();
-        if was_changed && self.has_lasting_alarm(plan).await {
+        let names_no_member = |alarm: &str| !alarm.contains("memberID");
+        if was_changed
+            && !plan.cluster.corruption_checks.is_zero()
+            && self.shows_alarm(names_no_member).await
+        {
             return true;
         }
         let has_wrong_values = self.members.all().any(|it| !self.ledger.lock().has_true_values(it));
@@ -108,24 +114,23 @@ impl Accidents {
         // As in etcd, `InitialCorruptCheck` stops a member at any difference, even if its own data is right.
         let are_stopped = !plan.cluster.self_repair
             && missing.iter().all(|member| self.has_stopped_at_difference(**member, since));
-        has_wrong_values
+        let is_disputed = has_wrong_values
             && (is_undecidable || !may_repair)
-            && (are_stopped || self.shows_alarm(|_| true).await)
+            && (are_stopped || self.shows_alarm(|_| true).await);
+        is_disputed
+            || (was_changed && !plan.cluster.self_repair && self.blame_only_emptied(missing).await)
     }
 
-    /// As in etcd, an alarm outlasts the value that has caused it, unless the blamed member can show that its data is
-    /// right. The whole cluster cannot, and neither can a member that has lost its data and does not repair itself.
-    async fn has_lasting_alarm(&self, plan: &Plan) -> bool {
-        let names_no_member = |alarm: &str| !alarm.contains("memberID");
-        let is_lost = |member: &usize| {
-            !plan.cluster.self_repair && !self.ledger.lock().volumes.is_whole(*member)
-        };
-        let lost =
-            Vec::from_iter(self.members.all().filter(is_lost).filter_map(|it| self.members.id(it)));
-        let names_lost =
-            |alarm: &str| lost.iter().any(|id| alarm.contains(&format!("memberID:{id} ")));
-        (!plan.cluster.corruption_checks.is_zero() && self.shows_alarm(names_no_member).await)
-            || (self.shows_alarm(names_lost).await && !self.shows_alarm(|it| !names_lost(it)).await)
+    /// Whether each of `members` shows CORRUPT alarms, and only for members with emptied volumes. Without self-repair,
+    /// those can never show that their data is right.
+    async fn blame_only_emptied(&self, members: &[&usize]) -> bool {
+        let is_emptied = |it: &usize| self.ledger.lock().volumes.of(*it).has(Cause::Emptied);
+        let ids = self.members.all().filter(is_emptied).filter_map(|it| self.members.id(it));
+        let names = Vec::from_iter(ids.map(|id| format!("memberID:{id} ")));
+        let names_emptied = |alarm: &String| names.iter().any(|name| alarm.contains(name));
+        let answers = join_all(members.iter().map(|member| self.alarms(**member))).await;
+        let mut shown = answers.into_iter().map(Option::unwrap_or_default);
+        shown.all(|alarms| !alarms.is_empty() && alarms.iter().all(names_emptied))
     }
 
     /// Whether the member is down or starting, and its initial check has failed after `since`.
