@@ -89,7 +89,7 @@ impl Diagnostics {
         let mut shapes = Vec::new();
         for (number, lane) in self.timeline.lanes.iter().enumerate() {
             let is_frame = !matches!(lane.group, LaneGroup::Client | LaneGroup::Watch);
-            // The end of the last visible shape of each colour.
+            // For each colour, the time at which its last visible shape ends.
             let mut drawn: BTreeMap<&str, u64> = BTreeMap::new();
             let mut shape = |begin: u64, last: u64, tone: Tone, bytes: usize, place: usize| {
                 let distance = begin.saturating_sub(to).max(from.saturating_sub(last));

@@ -48,7 +48,7 @@ impl Meter {
         self.finish_after(operations, wait_for_commit).await
     }
 
-    /// The duration ends now, but the costs include the time until `background` ends. It gets the process ids.
+    /// Stops the clock now, but counts the costs until `background` ends. `background` gets the process ids.
     pub(crate) async fn finish_after(
         self,
         operations: u64,

@@ -13,7 +13,7 @@ use crate::symbol::Symbol;
 const MEMBER: u64 = 0x8e9e_05c5_2164_694d;
 /// The model of one program stays below this revision.
 const REVISION_MAX: i64 = 1_000;
-/// Just below, at and above etcd's default limit for the operations of a transaction.
+/// Lengths of lists around 128, which is etcd's default limit for the operations of a transaction.
 const LENGTHS: [usize; 3] = [127, 128, 129];
 
 fn edit(command: Command, mut change: impl FnMut(&mut DynamicMessage)) -> Command {

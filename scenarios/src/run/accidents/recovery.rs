@@ -121,8 +121,8 @@ impl Accidents {
             || (was_changed && !plan.cluster.self_repair && self.blame_only_emptied(missing).await)
     }
 
-    /// Whether each of `members` shows CORRUPT alarms, and only for members with emptied volumes. Without self-repair,
-    /// those can never show that their data is right.
+    /// Whether each of `members` reports a CORRUPT alarm, and all those alarms blame members with emptied volumes.
+    /// Without self-repair, a member with an emptied volume cannot end its alarm.
     async fn blame_only_emptied(&self, members: &[&usize]) -> bool {
         let is_emptied = |it: &usize| self.ledger.lock().volumes.of(*it).has(Cause::Emptied);
         let ids = self.members.all().filter(is_emptied).filter_map(|it| self.members.id(it));

@@ -18,7 +18,7 @@ use crate::step::MachineFaultKind;
 /// The interval between checks whether the disk call has happened.
 const POLL: Duration = Duration::from_millis(10);
 
-/// How long after a failed disk call a member is still allowed to stop. The disk reports the error late.
+/// A member may stop up to this long after a disk call has failed, because the error can reach it late.
 const NOTICE: Duration = Duration::from_secs(10);
 
 /// A pending fault, which the member's next matching disk call triggers.

@@ -23,7 +23,7 @@ const OTHER_SWITCHES: [&str; 5] = ["-i", "-l", "-h", "--help", "--version"];
 #[derive(Default)]
 struct Switches {
     plain: BTreeSet<String>,
-    /// These default to true in some command. `--flag=false` must reach clap instead of being dropped.
+    /// The flags whose default is true in at least one command. So `--flag=false` must be passed on to clap.
     with_value: BTreeSet<String>,
 }
 
