@@ -88,6 +88,13 @@ impl Url {
         self.is_secure
     }
 
+    /// Whether the URL leads to the caller's own machine. Looks up no names.
+    pub fn is_local(&self) -> bool {
+        matches!(self.socket, Socket::Unix { .. })
+            || self.host().eq_ignore_ascii_case("localhost")
+            || self.host().parse().is_ok_and(|ip: IpAddr| ip.to_canonical().is_loopback())
+    }
+
     /// Whether listening on both URLs needs only one socket. Port 0 asks for a new port each time.
     pub fn shares_socket(&self, other: &Self) -> bool {
         self.socket == other.socket && !matches!(self.socket, Socket::Tcp { port: 0, .. })

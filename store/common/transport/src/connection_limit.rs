@@ -76,6 +76,10 @@ impl Admission {
         oldest.inspect(|(_, evicted)| evicted.stop()).is_some()
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        u32::try_from(self.places.available_permits()) == Ok(self.places_max)
+    }
+
     pub(super) async fn emptied(&self) {
         let ended = self.places.acquire_many(self.places_max).await;
         assert!(ended.is_ok(), "the semaphore is never closed");

@@ -115,6 +115,11 @@ impl Server {
         Self { handler, ..self.clone() }
     }
 
+    /// Whether a client is connected to this server or a copy, even if its TLS handshake is unfinished.
+    pub fn has_connections(&self) -> bool {
+        !self.admission.is_empty()
+    }
+
     /// Binds `address`, serves it in its own task, and returns the address with its actual port.
     ///
     /// After the stop signal, no new connection is accepted, and each connection ends after its running requests. The

@@ -10,13 +10,18 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use detcd_api::peer;
+use detcd_raft::MemberNode;
 use detcd_raft::peers::{Peers, Purpose};
 use detcd_runtime::Runtime;
-use futures_util::future::join_all;
+use futures_util::future::{join_all, ready};
+use futures_util::stream::{self, StreamExt};
 use openraft_rt::{Instant, Select2, WatchReceiver};
 use tonic::{Response, Status};
 
 use crate::leader_tracker::LeaderTracker;
+
+/// The most new connections to one URL at a time. They overlap, because a round trip may exceed the heartbeat interval.
+const ATTEMPTS_MAX: u8 = 4;
 
 pub(crate) struct Prober<R: Runtime> {
     leadership: Arc<LeaderTracker<R>>,
@@ -61,40 +66,55 @@ impl<R: Runtime> Prober<R> {
         loop {
             let stored = metrics.borrow_and_update().membership_config.clone();
             self.accepted().retain(|id, _| stored.membership().get_node(id).is_some());
-            let others =
-                stored.nodes().map(|(id, _)| *id).filter(|id| *id != self.leadership.member_id);
+            let others = stored.nodes().filter(|(id, _)| **id != self.leadership.member_id);
             let probing = async {
-                join_all(others.map(|id| self.probe(id))).await;
+                join_all(others.map(|(id, node)| self.probe(*id, node))).await;
                 std::future::pending::<()>().await;
             };
-            if let Select2::First(Err(_)) = R::select2(metrics.changed(), Box::pin(probing)).await {
+            // An election must not abort the calls, because they take long on a slow link.
+            let changing = async {
+                while metrics.borrow_and_update().membership_config == stored {
+                    metrics.changed().await.ok()?;
+                }
+                Some(())
+            };
+            if let Select2::First(None) = R::select2(Box::pin(changing), Box::pin(probing)).await {
                 return;
             }
         }
     }
 
-    async fn probe(&self, id: u64) {
+    async fn probe(&self, id: u64, node: &MemberNode) {
         let (heartbeat, since) = (self.leadership.heartbeat(), R::Instant::now());
+        let until_due = || (2 * heartbeat).saturating_sub(self.silence_of(id, since));
         let mut answered: Option<R::Instant> = None;
         loop {
-            let wait = (2 * heartbeat).saturating_sub(self.silence_of(id, since));
+            let wait = until_due();
             if !wait.is_zero() {
                 R::sleep(wait).await;
                 continue;
             }
             let next = R::Instant::now() + heartbeat;
             let shared = async {
-                // A call on a connection to the member's previous process fails, and only closes that connection.
-                match self.ask(id).await {
-                    Some(Err(_)) => matches!(self.ask(id).await, Some(Ok(_))),
-                    answer => answer.is_some(),
+                while until_due().is_zero() {
+                    let retry = R::Instant::now() + heartbeat;
+                    // A call on a connection to the member's previous process fails, and only closes that connection.
+                    let answer = match self.ask(id).await {
+                        Some(Err(_)) => self.ask(id).await,
+                        answer => answer,
+                    };
+                    if let Some(answer) = answer {
+                        return answer.is_ok();
+                    }
+                    R::sleep_until(retry).await;
                 }
+                false
             };
             // While the member answers, the link is at worst slow, and new connections would only add load.
             let recent = answered.map(|at| (2 * heartbeat).saturating_sub(at.elapsed()));
             let anew = async {
                 R::sleep(recent.unwrap_or_default().max(heartbeat / 4)).await;
-                self.call_on_new_connection(id, heartbeat).await;
+                self.call_on_new_connections(id, node).await;
             };
             if !matches!(R::select2(Box::pin(shared), Box::pin(anew)).await, Select2::First(false))
             {
@@ -114,20 +134,30 @@ impl<R: Runtime> Prober<R> {
         answered.map_or(since, |at| *at).elapsed()
     }
 
-    /// Returns when the member has answered. The shared connection may wait seconds for TCP's next retry.
-    async fn call_on_new_connection(&self, id: u64, heartbeat: Duration) {
+    /// Returns when the member has accepted a call. The shared connection may wait seconds for TCP's next retry, so
+    /// another attempt begins at each URL in each heartbeat interval.
+    async fn call_on_new_connections(&self, id: u64, node: &MemberNode) {
+        let heartbeat = self.leadership.heartbeat();
         let request = peer::ProgressRequest { cluster_id: self.peers.cluster_id(), recipient: id };
-        while let Some(node) = self.leadership.node(id) {
-            let next = R::Instant::now() + heartbeat;
-            if let Ok(mut client) = self.peers.new_client(id, &node, heartbeat).await {
-                // A refusal counts as an answer. A founder that has founded a second cluster refuses the call,
-                // and must be called again after its restart.
-                self.note(id, &client.progress(request).await);
-                return;
-            }
-            R::sleep_until(next).await;
+        let accept_timeout = heartbeat * u32::from(ATTEMPTS_MAX);
+        let attempt = |url: &String| {
+            let node = MemberNode { peer_urls: vec![url.clone()], ..node.clone() };
+            R::timeout(self.leadership.config().election_timeout(), async move {
+                let mut client = self.peers.new_client(id, &node, accept_timeout).await.ok()?;
+                Some(client.progress(request).await).inspect(|it| self.note(id, it))?.ok()
+            })
+        };
+        let of_each_url = node.peer_urls.iter().map(|url| {
+            let ticks = stream::unfold(R::Instant::now(), move |next| async move {
+                R::sleep_until(next).await;
+                Some(((), R::Instant::now() + heartbeat))
+            });
+            Box::pin(ticks.map(move |()| attempt(url)).buffer_unordered(ATTEMPTS_MAX.into()))
+        });
+        // A refusal may come from another member that has taken over one of the URLs.
+        if !stream::select_all(of_each_url).any(|it| ready(matches!(it, Ok(Some(_))))).await {
+            std::future::pending().await
         }
-        std::future::pending().await
     }
 
     /// `None` if there is no connection to the member.

@@ -240,11 +240,12 @@ impl CarelessOperator {
         if self.cluster().founders() > 1 || self.voters().len() < 2 {
             return Err(Trouble::Unsuitable);
         }
+        let listening = 2 * self.cluster().founder_config(1).election_timeout();
         self.cluster().lose_disk(1);
         for _ in 0..2 {
             self.pause().await;
             self.cluster().restart(1);
-            let end = self.members.world.true_time() + 2 * ATTEMPT;
+            let end = self.members.world.true_time() + listening + 2 * ATTEMPT;
             while self.members.world.true_time() < end {
                 let is_acknowledged = self.put(1, "new cluster").await;
                 require(!is_acknowledged, || {

@@ -1,10 +1,13 @@
 //! Implements [`Network`] with TCP. The module `unix_socket` handles Unix sockets.
 
+use std::collections::BTreeMap;
 use std::io;
-use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use ::tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
+use ::tokio::sync::Semaphore;
 use ::tokio::task::spawn_blocking;
 use futures_util::future::BoxFuture;
 use rustix::net::sockopt;
@@ -14,6 +17,8 @@ use crate::{Connection, Listener, Network, UNIX_PREFIX};
 
 /// Maximum number of established connections that wait to be accepted. Linux lowers it to `net.core.somaxconn`.
 const BACKLOG: u32 = i32::MAX.unsigned_abs();
+/// Maximum number of concurrent lookups of one name.
+const LOOKUPS_MAX: usize = 8;
 /// The idle time before the first TCP keep-alive probe, and the interval between probes.
 const KEEP_ALIVE: Duration = Duration::from_secs(30);
 /// How long sent data may remain unacknowledged before the kernel closes the connection.
@@ -72,14 +77,28 @@ impl Network for TcpNetwork {
     }
 
     fn addresses_of<'a>(&'a self, name: &'a str) -> BoxFuture<'a, io::Result<Vec<IpAddr>>> {
-        Box::pin(
-            async move { Ok(lookup_host((name, 0)).await?.map(|address| address.ip()).collect()) },
-        )
+        Box::pin(async move {
+            if let Ok(address) = name.parse() {
+                return Ok(vec![address]);
+            }
+            let (permit, host) = (lookups_of(name).acquire_owned().await, (name.to_owned(), 0));
+            let looking = spawn_blocking(move || (host.to_socket_addrs(), permit).0);
+            Ok(looking.await.map_err(io::Error::other)??.map(|address| address.ip()).collect())
+        })
     }
 
     fn connections_max(&self) -> usize {
         descriptors::connections_max()
     }
+}
+
+/// A lookup holds a blocking thread even after its caller has given up, and the
+/// disk needs those threads too.
+fn lookups_of(name: &str) -> Arc<Semaphore> {
+    static RUNNING: Mutex<BTreeMap<String, Arc<Semaphore>>> = Mutex::new(BTreeMap::new());
+    let mut running = RUNNING.lock().unwrap_or_else(PoisonError::into_inner);
+    running.retain(|_, lookups| Arc::strong_count(lookups) > 1);
+    running.entry(name.to_owned()).or_insert_with(|| Arc::new(Semaphore::new(LOOKUPS_MAX))).clone()
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -180,6 +199,16 @@ mod tests {
     use std::net::Ipv4Addr;
 
     use super::*;
+
+    #[::tokio::test]
+    async fn hanging_lookups_hold_up_only_their_own_name() {
+        let all = lookups_of("localhost").acquire_many_owned(8).await;
+        let mut waiting = TcpNetwork.addresses_of("localhost");
+        assert!(::tokio::time::timeout(Duration::from_millis(50), &mut waiting).await.is_err());
+        assert!(TcpNetwork.addresses_of("LOCALHOST").await.is_ok());
+        drop(all);
+        assert!(waiting.await.is_ok());
+    }
 
     #[test]
     fn a_name_is_bound_on_ipv4_first_whatever_the_hosts_file_lists_first() {

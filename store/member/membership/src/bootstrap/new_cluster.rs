@@ -6,7 +6,7 @@ use std::io;
 use std::time::Duration;
 
 use detcd_api::peer;
-use detcd_config::{Config, InitialCluster};
+use detcd_config::{Config, InitialCluster, Url};
 use detcd_runtime::Runtime;
 use detcd_tls::Dialer;
 use futures_util::future::join_all;
@@ -14,12 +14,19 @@ use openraft_rt::Instant;
 
 use super::{BootstrapError, NO_QUORUM_ADVICE, RETRY_INTERVAL, ask, others, patience};
 
-/// How long a founder listens for former peers. They call about once per heartbeat interval, and begin two
-/// intervals after the last message. A founder that `is_alone` waits for that
-/// call to arrive, because it has no other founder to ask.
+/// How long a founder listens for former peers. They call about once per heartbeat interval, and begin two intervals
+/// after the last message.
+///
+/// A founder that `is_alone` has no other founder to ask, so it waits for that call to arrive. A call from another
+/// machine may be slow. The wait stays below an election timeout, in which a single member should start.
 pub fn listening_time(config: &Config, is_alone: bool) -> Duration {
     let heartbeat = Duration::from_millis(config.heartbeat_interval_ms);
-    if is_alone { heartbeat * 7 / 2 } else { heartbeat * 3 }
+    let mut urls = config.initial_advertise_peer_urls.iter().chain(&config.listen_peer_urls);
+    match (is_alone, urls.all(|url| Url::parse(url).is_ok_and(|url| url.is_local()))) {
+        (false, _) => heartbeat * 3,
+        (true, true) => heartbeat * 7 / 2,
+        (true, false) => config.election_timeout() * 9 / 10,
+    }
 }
 
 /// Queries the other members until it is certain that this member may vote although its log is empty. Returns the
@@ -168,6 +175,22 @@ mod tests {
         let member_id =
             flags.members.keys().copied().find(is_other).expect("the cluster has three members");
         peer::DescribeReply { cluster_id, member_id, established, confirmed, ..Default::default() }
+    }
+
+    #[test]
+    fn the_only_founder_listens_longer_if_other_machines_can_call_it() {
+        for (urls, millis) in [
+            ("http://localhost:1,http://127.0.0.2:1,https://[::1]:1,unix://a:1", 350),
+            ("http://localhost:1,http://0.0.0.0:1", 900),
+        ] {
+            let urls = Vec::from_iter(urls.split(',').map(String::from));
+            for config in [
+                Config { listen_peer_urls: urls.clone(), ..Config::default() },
+                Config { initial_advertise_peer_urls: urls, ..Config::default() },
+            ] {
+                assert_eq!(listening_time(&config, true).as_millis(), millis);
+            }
+        }
     }
 
     #[test]

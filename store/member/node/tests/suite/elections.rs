@@ -8,9 +8,9 @@ use sim::SimRuntime;
 use crate::operator::*;
 
 #[test]
-fn s58_a_single_member_serves_within_half_a_second_and_sooner_after_a_restart() {
+fn s58_a_single_member_serves_within_an_election_timeout_and_sooner_after_a_restart() {
     operate(1, defaults(1, |_| {}), async |op| {
-        for millis in [500, 200] {
+        for millis in [1_000, 200] {
             wait(millis).await;
             assert!(op.leader() == Some(1) && op.writes(1, "k").await);
             op.kill(1);

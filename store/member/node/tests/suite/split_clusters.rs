@@ -1,14 +1,16 @@
 //! An operator's action creates a second cluster with the ids of the first. Neither cluster may harm the other.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use detcd_api::etcdserverpb::RangeRequest;
+use detcd_api::etcdserverpb::{MemberUpdateRequest, RangeRequest};
 use detcd_data_dir::restore::{Draft, restore_log};
 use detcd_etcd_format::SnapshotContent;
 use detcd_machine::Command;
 use detcd_raft::codec::decode_command;
 use detcd_raft::observer::Observation;
 use detcd_state::Lineage;
+use sim::network::LinkOptions;
 use sim::{ClusterConfig, SimRuntime};
 
 use crate::founding::LOST_DATA;
@@ -119,6 +121,32 @@ fn k2_a_lone_founder_with_a_lost_disk_acknowledges_nothing() {
             }
         });
     }
+}
+
+/// The round trip takes three heartbeat intervals. The founder restarts before, during or after its peers' election.
+/// In some runs, its first peer URL is dead.
+#[test]
+fn k2_a_lone_founder_hears_its_peers_over_a_slow_link() {
+    operate_each(0..24, ClusterConfig { uses_tls: true, ..short_log(1) }, async |op, seed| {
+        let size = 2 + seed as usize % 2;
+        grow_from_one(op, size).await;
+        if seed % 3 == 0 {
+            let own = op.founder_config(1).initial_advertise_peer_urls.concat();
+            let peer_ur_ls = vec![absent_url(1).replace("http", "https"), own];
+            let update = MemberUpdateRequest { id: op.id(1), peer_ur_ls };
+            op.api(1).await.cluster().member_update(update).await.unwrap();
+        }
+        let latency = Duration::from_millis(149)..Duration::from_millis(150);
+        for (from, to) in (1..=size).flat_map(|from| (1..=size).map(move |to| (from, to))) {
+            op.set_link(from, to, LinkOptions { latency: latency.clone(), ..Default::default() });
+        }
+        wait(1_000).await;
+        op.lose_disk(1);
+        wait(110 * seed).await;
+        op.restart(1);
+        op.await_failure(1, LOST_DATA).await;
+        assert!(!op.has_data(1), "seed {seed}");
+    });
 }
 
 #[test]

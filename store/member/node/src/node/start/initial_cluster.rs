@@ -4,14 +4,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use detcd_config::{ClusterState, Config, InitialCluster};
 use detcd_membership::bootstrap::{self, BootstrapError, Origin};
 use detcd_raft::{MemberNode, Raft};
-use detcd_replica::peer::Callers;
 use detcd_runtime::Runtime;
 use detcd_tls::Dialer;
 
+use super::listen::PeerPort;
 use super::recover::Recovered;
 use crate::node::{Environment, StartError};
 
@@ -57,13 +58,20 @@ impl<'a> Founding<'a> {
     }
 
     /// Waits until the other members confirm that this member may start without data.
-    pub(super) async fn confirm<R: Runtime>(
-        &mut self,
-        callers: &Callers,
-    ) -> Result<(), StartError> {
+    pub(super) async fn confirm<R: Runtime>(&mut self, port: &PeerPort) -> Result<(), StartError> {
         if let Some(founders) = &self.origin.founders {
-            R::sleep(bootstrap::listening_time(self.config, founders.members.len() == 1)).await;
-            let stranger = || callers.find_early(|id| !founders.members.contains_key(&id));
+            let is_alone = founders.members.len() == 1;
+            let duration = bootstrap::listening_time(self.config, is_alone);
+            tracing::info!(?duration, "listening for calls from an existing cluster");
+            R::sleep(duration).await;
+            let stranger = || port.callers.find_early(|id| !founders.members.contains_key(&id));
+            // On a slow link, a peer may have connected but not called yet.
+            let settling = async {
+                while is_alone && stranger().is_none() && port.server.has_connections() {
+                    R::sleep(Duration::from_millis(self.config.heartbeat_interval_ms)).await;
+                }
+            };
+            _ = R::timeout(self.config.election_timeout(), settling).await;
             let confirming = bootstrap::confirm_new_unless_called::<R>(
                 self.config,
                 founders,
@@ -80,12 +88,12 @@ impl<'a> Founding<'a> {
     pub(super) async fn prepare_log<R: Runtime>(
         &mut self,
         Recovered { log, log_store, .. }: &mut Recovered<R>,
-        callers: &Callers,
+        port: &PeerPort,
     ) -> Result<(), StartError> {
         let is_blank = log.last().is_none() && log_store.found_vote().is_none();
         let wants_to_found = self.config.initial_cluster_state == ClusterState::New;
         if is_blank && wants_to_found && !self.is_founder() {
-            self.resume::<R>(callers).await?;
+            self.resume::<R>(port).await?;
         }
         let opened = match (&self.origin.founders, self.reached) {
             (_, 0) => Ok(()),
@@ -96,7 +104,7 @@ impl<'a> Founding<'a> {
     }
 
     /// Restarts bootstrapping after the member's first start was interrupted and left only an empty log.
-    async fn resume<R: Runtime>(&mut self, callers: &Callers) -> Result<(), StartError> {
+    async fn resume<R: Runtime>(&mut self, port: &PeerPort) -> Result<(), StartError> {
         let Environment { network, disk, .. } = self.environment;
         let config = bootstrap::discover::<R>(self.config, network, disk).await?;
         let flags = config.cluster().map_err(BootstrapError::Flags)?;
@@ -111,7 +119,7 @@ impl<'a> Founding<'a> {
         }
         self.origin.founders = Some(flags);
         self.flag.store(true, Ordering::Relaxed);
-        self.confirm::<R>(callers).await
+        self.confirm::<R>(port).await
     }
 
     /// Writes the first log entry: the initial membership, which is the same on all initial members. Does nothing if

@@ -69,6 +69,11 @@ fn both(plain: Server, tls: Option<&Acceptor>) -> (Server, Option<Server>) {
 /// Empty until the member can answer its peers.
 pub(super) type ServedSlot<R> = Arc<OnceLock<Served<R>>>;
 
+pub(super) struct PeerPort {
+    pub(super) server: Server,
+    pub(super) callers: Callers,
+}
+
 /// Serves peers. Until `served` is set, most requests fail with the message that the member is starting.
 pub(super) async fn to_peers<R: Runtime>(
     config: &Config,
@@ -77,7 +82,7 @@ pub(super) async fn to_peers<R: Runtime>(
     is_founding: Arc<AtomicBool>,
     (served, repairs, pages): (ServedSlot<R>, RepairService<R>, &MonitorPages<R>),
     (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
-) -> Result<Callers, StartError> {
+) -> Result<PeerPort, StartError> {
     let service = PeerService::new(ids, is_founding, served);
     let callers = service.callers();
     let handler = pages.for_peers(ids, repairs.beside(peer::handler::<R>(service)));
@@ -88,9 +93,9 @@ pub(super) async fn to_peers<R: Runtime>(
         keep_alive_timeout: 2 * config.election_timeout(),
         ..ServerOptions::default()
     };
-    let urls = &config.listen_peer_urls;
-    listen::<R>(environment, urls, both(Server::new(handler, options), tls), tasks).await?;
-    Ok(callers)
+    let server = Server::new(handler, options);
+    listen::<R>(environment, &config.listen_peer_urls, both(server.clone(), tls), tasks).await?;
+    Ok(PeerPort { server, callers })
 }
 
 /// Serves `--listen-metrics-urls`.

@@ -267,19 +267,19 @@ async fn open_data<'a, R: Runtime>(
     let repairs = RepairService::new(ids, served.clone()).of_founder(is_founding.clone());
     let (services, serving) =
         ((served, repairs.clone(), monitors), (secured.peers.as_ref(), &opened.tasks));
-    let callers =
+    let port =
         listen::to_peers::<R>(config, environment, ids, is_founding, services, serving).await?;
     // A member without data first asks its peers whether it may start. Nothing is written before this check, so the
     // data directory stays empty if they refuse.
-    founding.confirm::<R>(&callers).await?;
+    founding.confirm::<R>(&port).await?;
     let mut recovered = recover::recover::<R>(config, ids, environment, opened).await?;
     // All members may find damaged blocks while they load their state, so they must help each other before that.
     if repair::is_enabled(config) {
         repairs.load_disputes(environment.disk.clone()).await.map_err(rejoin::failed)?;
         repairs.share_rows(&recovered.storage, &secured.dialer, config);
     }
-    founding.prepare_log(&mut recovered, &callers).await?;
-    Ok((founding, (callers, repairs), recovered))
+    founding.prepare_log(&mut recovered, &port).await?;
+    Ok((founding, (port.callers, repairs), recovered))
 }
 
 /// A new member serves clients only after it has published its name through Raft. The name proves to its peers that it

@@ -138,11 +138,11 @@ async fn wait<R: Runtime>(
         let service = RepairService::new(ids, Arc::default()).with_progress(progress.clone());
         let (services, serving) =
             ((Arc::default(), service.clone(), &pages), (secured.peers.as_ref(), &tasks));
-        let callers =
+        let port =
             listen::to_peers(config, environment, ids, Arc::default(), services, serving).await?;
         let disk = &environment.disk;
         let rejoin = Rejoin { config, disk, dialer: &secured.dialer, ids, may_retry };
-        rejoin.run(&service, &callers).await.map_err(failed)
+        rejoin.run(&service, &port.callers).await.map_err(failed)
     };
     let outcome = Box::pin(waiting).await;
     tasks.end(ABANDON_LIMIT).await;
