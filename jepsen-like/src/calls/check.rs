@@ -47,6 +47,8 @@ pub(super) const UNJUDGED: [Error; 4] = [
     Error::Corrupt,
     Error::NotSupportedForLearner,
 ];
+/// The most bytes that a member adds to a request before it checks the size.
+const ENVELOPE_BYTES_MAX: usize = 32;
 const REPORT_DELAY: Micros = 1_000_000;
 /// In seconds. A member raises a lower TTL to its minimum, which is at most this.
 const TTL_MIN_MAX: i64 = 10;
@@ -61,6 +63,8 @@ pub struct Options {
     pub walk_time: Micros,
     /// Whether a write may be refused for the quota before there is an alarm.
     pub has_quota: bool,
+    /// `--max-request-bytes`, if a call can reach it.
+    pub request_bytes_max: Option<usize>,
     /// A limit that all members have, and that only the callers reach.
     pub limit: Option<ClientLimit>,
     /// Whether a call may be refused because other calls use up the memory budget.
@@ -239,6 +243,9 @@ impl<'a> Open<'a> {
             (Ok(_), _) => true,
             (Err(status), _) if is_outage(status) || is_beyond_limit(status.message()) => false,
             (_, Some(Error::NoSpace)) if options.has_quota => false,
+            (_, Some(Error::RequestTooLarge)) => options
+                .request_bytes_max
+                .is_none_or(|max| call.request.len() + ENVELOPE_BYTES_MAX <= max),
             (_, Some(error)) if UNJUDGED.contains(&error) => false,
             (_, Some(Error::PermissionDenied | Error::UserEmpty)) => true,
             _ => Store::knows_refusals(call.method.name()),

@@ -95,6 +95,18 @@ fn read(version: i64, serializable: bool, indexes: [u64; 2]) -> Call {
 }
 
 #[test]
+fn only_a_request_beyond_the_limit_is_too_large() {
+    let put = PutRequest::new("a", vec![0; 1_000]);
+    for (request_bytes_max, is_right) in [(None, false), (Some(1_100), false), (Some(1_000), true)]
+    {
+        let calls = vec![call("Put", &put, [2, 2], Err::<PutResponse, _>(Error::RequestTooLarge))];
+        let recorded = Recorded { calls, ..Recorded::default() };
+        let options = Options { request_bytes_max, ..Options::default() };
+        assert_eq!(Cluster::with_two_puts().judge_with(recorded, &options).is_none(), is_right);
+    }
+}
+
+#[test]
 fn a_linearizable_read_or_health_check_needs_a_quorum() {
     let (cluster, options) =
         (Cluster::with_two_puts(), Options { needs_quorum: true, ..Options::default() });

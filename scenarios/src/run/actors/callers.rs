@@ -126,6 +126,7 @@ impl Callers {
             may_lack_memory: has_bulk && has_small_budget(&members.world, &plan.cluster),
             walk_time: micros(walk_time(&plan.cluster)),
             has_quota: plan.sets_quota(),
+            request_bytes_max: Some(plan.cluster.max_request_bytes).filter(|bytes| *bytes > 0),
             limit: client_limit(&members.world, &plan.cluster),
             token_ttl: token_ttl(&members.world, &plan.cluster).map(micros),
             state_loads: state_loads(members),
