@@ -131,15 +131,17 @@ impl Liveness {
 
     /// Whether `member` acknowledges a write within `patience + slack`.
     ///
-    /// During a purge, the write gets a second `slack`. The log syncs a purge in a batch of its own, and that batch can
-    /// take as long as the write's batch.
+    /// The write gets a second `slack` if it shares the disks with a purge or with another entry, such as that of an
+    /// automatic compaction. Their syncs can take as long as its own.
     async fn writes_in_time(&mut self, member: usize, patience: Duration, slack: Duration) -> bool {
-        let asked_at = self.world.true_time();
+        let applied = |all: &Members| all.all().map(|it| all.status(it).applied).max().unwrap_or(0);
+        let (asked_at, before) = (self.world.true_time(), applied(&self.members));
         let put = serving_put(&self.session);
         // The session adds one more `slack`.
         let is_acknowledged = self.session.call(member, put, patience + slack).await.is_some();
         is_acknowledged
             && (self.world.true_time() <= asked_at + patience + slack
+                || applied(&self.members) > before + 1
                 || has_purged_since(&self.members.records(), asked_at.saturating_sub(slack)))
     }
 }
