@@ -48,7 +48,7 @@ pub(super) const UNJUDGED: [Error; 4] = [
     Error::NotSupportedForLearner,
 ];
 /// The most bytes that a member adds to a request before it checks the size.
-const ENVELOPE_BYTES_MAX: usize = 32;
+const ENVELOPE_BYTES_MAX: usize = 20;
 const REPORT_DELAY: Micros = 1_000_000;
 /// In seconds. A member raises a lower TTL to its minimum, which is at most this.
 const TTL_MIN_MAX: i64 = 10;
@@ -243,9 +243,7 @@ impl<'a> Open<'a> {
             (Ok(_), _) => true,
             (Err(status), _) if is_outage(status) || is_beyond_limit(status.message()) => false,
             (_, Some(Error::NoSpace)) if options.has_quota => false,
-            (_, Some(Error::RequestTooLarge)) => options
-                .request_bytes_max
-                .is_none_or(|max| call.request.len() + ENVELOPE_BYTES_MAX <= max),
+            (_, Some(Error::RequestTooLarge)) if may_be_too_large(call, options) => false,
             (_, Some(error)) if UNJUDGED.contains(&error) => false,
             (_, Some(Error::PermissionDenied | Error::UserEmpty)) => true,
             _ => Store::knows_refusals(call.method.name()),
@@ -391,6 +389,14 @@ pub(super) fn is_outage(status: &Status) -> bool {
 fn lacks_memory(status: &Status) -> bool {
     status.code() == Code::ResourceExhausted
         || status.message() == "there is no connection available"
+}
+
+fn may_be_too_large(call: &Call, options: &Options) -> bool {
+    let is_read = |op: &RequestOp| matches!(op.request, Some(request_op::Request::RequestRange(_)));
+    let only_reads = |txn: TxnRequest| txn.success.iter().chain(&txn.failure).all(is_read);
+    let method = call.method.name();
+    options.request_bytes_max.is_some_and(|max| call.request.len() + ENVELOPE_BYTES_MAX > max)
+        && (method == "Put" || (method == "Txn" && !only_reads(decode(&call.request))))
 }
 
 fn is_linearizable(call: &Call) -> bool {

@@ -97,7 +97,7 @@ fn read(version: i64, serializable: bool, indexes: [u64; 2]) -> Call {
 #[test]
 fn only_a_request_beyond_the_limit_is_too_large() {
     let put = PutRequest::new("a", vec![0; 1_000]);
-    for (request_bytes_max, is_right) in [(None, false), (Some(1_100), false), (Some(1_000), true)]
+    for (request_bytes_max, is_right) in [(None, false), (Some(1_026), false), (Some(1_025), true)]
     {
         let calls = vec![call("Put", &put, [2, 2], Err::<PutResponse, _>(Error::RequestTooLarge))];
         let recorded = Recorded { calls, ..Recorded::default() };

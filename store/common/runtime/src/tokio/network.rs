@@ -202,7 +202,7 @@ mod tests {
 
     #[::tokio::test]
     async fn hanging_lookups_hold_up_only_their_own_name() {
-        let all = lookups_of("localhost").acquire_many_owned(8).await;
+        let all = lookups_of("localhost").acquire_many_owned(LOOKUPS_MAX as u32).await;
         let mut waiting = TcpNetwork.addresses_of("localhost");
         assert!(::tokio::time::timeout(Duration::from_millis(50), &mut waiting).await.is_err());
         assert!(TcpNetwork.addresses_of("LOCALHOST").await.is_ok());
