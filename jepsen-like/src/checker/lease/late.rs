@@ -4,6 +4,8 @@
 //! The checker ignores the time before all faults have ended, because faults can delay an expiry
 //! without limit.
 
+use detcd_api::Error;
+
 use super::life::{Life, Lives};
 use super::violation;
 use crate::checker::{Options, Violation};
@@ -66,7 +68,10 @@ pub(super) fn check(
 /// As in etcd, no lease can be revoked during that alarm.
 fn corrupt_period(history: &History) -> Option<(Micros, Micros)> {
     let seen = history.events.iter().filter(|event| match event {
-        Event::Fail { error, .. } => error.kind == RefusalKind::Corrupt,
+        // Some clients record every refusal as `NotServed`, so only its text names the alarm.
+        Event::Fail { error, .. } => {
+            error.kind == RefusalKind::Corrupt || error.text.ends_with(Error::Corrupt.message())
+        }
         Event::Upkeep(MaintenanceLine { record: MaintenanceRecord::Alarms { active }, .. }) => {
             active.contains(&AlarmKind::Corrupt)
         }
