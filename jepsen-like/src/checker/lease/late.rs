@@ -68,7 +68,7 @@ pub(super) fn check(
 /// As in etcd, no lease can be revoked during that alarm.
 fn corrupt_period(history: &History) -> Option<(Micros, Micros)> {
     let seen = history.events.iter().filter(|event| match event {
-        // Some clients record every refusal as `NotServed`, so only its text names the alarm.
+        // Some clients record every refusal as `NotServed`, so the text must be checked too.
         Event::Fail { error, .. } => {
             error.kind == RefusalKind::Corrupt || error.text.ends_with(Error::Corrupt.message())
         }

@@ -115,7 +115,7 @@ impl Server {
         Self { handler, ..self.clone() }
     }
 
-    /// Whether a client is connected to this server or a copy, even if its TLS handshake is unfinished.
+    /// Whether this server or one of its clones has a connection. An unfinished TLS handshake counts.
     pub fn has_connections(&self) -> bool {
         !self.admission.is_empty()
     }

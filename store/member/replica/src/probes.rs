@@ -20,7 +20,7 @@ use tonic::{Response, Status};
 
 use crate::leader_tracker::LeaderTracker;
 
-/// The most new connections to one URL at a time. They overlap, because a round trip may exceed the heartbeat interval.
+/// Maximum number of concurrent connection attempts per URL. An attempt may outlast a heartbeat interval.
 const ATTEMPTS_MAX: u8 = 4;
 
 pub(crate) struct Prober<R: Runtime> {

@@ -18,7 +18,7 @@ use super::{BootstrapError, NO_QUORUM_ADVICE, RETRY_INTERVAL, ask, others, patie
 /// after the last message.
 ///
 /// A founder that `is_alone` has no other founder to ask, so it waits for that call to arrive. A call from another
-/// machine may be slow. The wait stays below an election timeout, in which a single member should start.
+/// machine may be slow. A single member should start within an election timeout, so the wait is shorter.
 pub fn listening_time(config: &Config, is_alone: bool) -> Duration {
     let heartbeat = Duration::from_millis(config.heartbeat_interval_ms);
     let mut urls = config.initial_advertise_peer_urls.iter().chain(&config.listen_peer_urls);
