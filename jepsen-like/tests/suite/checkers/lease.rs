@@ -1,11 +1,12 @@
 //! Tests the lease checker on histories of correct and faulty stores (contracts G22, G54 to G61; seeded bugs L01, L03,
 //! L04, L05, L07). The checker uses the times of the history's events, not the members' clocks.
 
+use detcd_api::Error;
 use jepsen_like::checker::{Clocks, Options, Verdict, check};
 use jepsen_like::history::{
     AlarmKind, Applied, Blob, Event, History, InfoKind, LeaseChange, LeaseId, LeaseLine,
     LeaseRequest, LeaseResponse, LockRequest, MaintenanceLine, MaintenanceRecord, Micros, OpId,
-    PutRequest, RefusalKind, Request, Response, WatchLine, WatchRecord,
+    PutRequest, Refusal, RefusalKind, Request, Response, WatchLine, WatchRecord,
 };
 use jepsen_like::observation::{Fact, LogId, Observation, Role};
 
@@ -240,6 +241,21 @@ fn only_a_timely_corrupt_alarm_delays_an_expiry_and_only_until_it_is_disarmed() 
         }
         tale.line(29 * SECOND, 1, 7, LeaseChange::Expired);
         assert_eq!(tale.verdict(), expected, "{kind:?} from {listed} s to {disarmed} s");
+    }
+}
+
+#[test]
+fn the_text_of_a_refusal_can_show_a_corrupt_alarm() {
+    for (cause, expected) in [(Error::Corrupt, None), (Error::NoSpace, lease("LATE"))] {
+        let mut tale = Tale::healed();
+        let op = tale.call(12 * SECOND, delete("k"));
+        let error = Refusal { kind: RefusalKind::NotServed, text: format!("refused: {cause}") };
+        tale.history.push(Event::Fail { time: 13 * SECOND, op, error });
+        let record = MaintenanceRecord::Disarmed { kind: AlarmKind::Corrupt, done: true };
+        let line = MaintenanceLine { time: 25 * SECOND, called: 25 * SECOND, member: 1, record };
+        tale.history.push(Event::Upkeep(line));
+        tale.line(29 * SECOND, 1, 7, LeaseChange::Expired);
+        assert_eq!(tale.verdict(), expected, "{cause}");
     }
 }
 
