@@ -7,8 +7,6 @@
 pub mod daemon;
 pub mod etcd;
 pub mod etcdctl;
-#[path = "../../differential/src/fetch.rs"]
-mod fetch;
 pub mod foreign;
 #[path = "../../../store/programs/daemon/tests/process/load.rs"]
 pub mod load;

@@ -142,11 +142,11 @@ async fn etcd_serves_what_a_snapshot_of_detcd_holds() {
     let lease = ours.fill();
     let (file, restored) = (scratch.path().join("file.db"), scratch.path().join("restored"));
     ours.save(&file);
-    let etcdutl = release.etcdutl.as_ref().expect("etcd 3.5 and later include etcdutl");
-    let status = tool(etcdutl, &["snapshot", "status", text(&file), "-w", "fields"]);
+    let offline = &release.offline_tool;
+    let status = tool(offline, &["snapshot", "status", text(&file), "-w", "fields"]);
     let revision = ours.run("etcdctl --user root:top get any -w fields | grep Revision");
     assert!(status.contains(&revision), "{status}, and not {revision}");
-    tool(etcdutl, &["snapshot", "restore", text(&file), "--data-dir", text(&restored)]);
+    tool(offline, &["snapshot", "restore", text(&file), "--data-dir", text(&restored)]);
 
     let server = release.start(&restored);
     let theirs = Store::serving(&release.etcdctl, &server.endpoint).await;
@@ -158,30 +158,26 @@ async fn etcd_serves_what_a_snapshot_of_detcd_holds() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn detcd_serves_what_a_snapshot_of_etcd_holds() {
-    let releases: Vec<Release> =
-        [Some(Release::find()), Release::installed()].into_iter().flatten().collect();
-    let daemon = daemon_binary();
-    for release in releases {
-        let scratch = Scratch::new();
-        let server = release.start(&scratch.path().join("saved"));
-        let theirs = Store::serving(&release.etcdctl, &server.endpoint).await;
-        let lease = theirs.fill();
-        let file = scratch.path().join("file.db");
-        theirs.save(&file);
+    let (release, daemon) = (Release::find(), daemon_binary());
+    let scratch = Scratch::new();
+    let server = release.start(&scratch.path().join("saved"));
+    let theirs = Store::serving(&release.etcdctl, &server.endpoint).await;
+    let lease = theirs.fill();
+    let file = scratch.path().join("file.db");
+    theirs.save(&file);
 
-        let member = Member::new(&daemon, scratch.path(), "default");
-        let detcdutl = daemon.with_file_name("detcdutl");
-        let (data_dir, peer) = (text(&member.data_dir), member.peer_url());
-        let cluster = format!("default={peer}");
-        let flags = ["--data-dir", data_dir, "--initial-cluster", &cluster];
-        let own = ["--initial-advertise-peer-urls", &peer];
-        let restore = ["snapshot", "restore", text(&file)];
-        tool(&detcdutl, &[&restore[..], &flags, &own].concat());
-        member.start();
-        let ours = Store::serving(&release.etcdctl, &member.address()).await;
-        for (ours, theirs) in ours.tell(&lease).into_iter().zip(theirs.tell(&lease)) {
-            assert_eq!(ours, theirs, "{}", release.etcd.display());
-        }
-        ours.goes_on();
+    let member = Member::new(&daemon, scratch.path(), "default");
+    let detcdutl = daemon.with_file_name("detcdutl");
+    let (data_dir, peer) = (text(&member.data_dir), member.peer_url());
+    let cluster = format!("default={peer}");
+    let flags = ["--data-dir", data_dir, "--initial-cluster", &cluster];
+    let own = ["--initial-advertise-peer-urls", &peer];
+    let restore = ["snapshot", "restore", text(&file)];
+    tool(&detcdutl, &[&restore[..], &flags, &own].concat());
+    member.start();
+    let ours = Store::serving(&release.etcdctl, &member.address()).await;
+    for (ours, theirs) in ours.tell(&lease).into_iter().zip(theirs.tell(&lease)) {
+        assert_eq!(ours, theirs);
     }
+    ours.goes_on();
 }

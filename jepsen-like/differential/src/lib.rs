@@ -10,7 +10,6 @@
 
 pub mod auth;
 pub mod channel;
-pub mod fetch;
 pub mod fields;
 pub mod generate;
 pub mod known_differences;
