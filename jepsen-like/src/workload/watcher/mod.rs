@@ -190,6 +190,10 @@ impl<W: World> Watcher<W> {
         let token =
             authenticate(&self.machine, channel.clone(), self.login.as_ref(), patience).await;
         *failed_logins = if token.is_some() { 0 } else { *failed_logins + 1 };
+        if token.is_none() {
+            // Each login is a write, so slow machines need a longer pause.
+            self.machine.sleep(self.machine.slack() * backoff(*failed_logins) / 4).await;
+        }
         let mut client = client(channel, token?).watch();
         let opening = client.watch(ReceiverStream::new(queue));
         let response = self.machine.timeout(OPEN_PATIENCE, opening).await.ok()?.ok()?;
